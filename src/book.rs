@@ -11,7 +11,7 @@ const SUMMARY: &str = include_str!("../book/src/SUMMARY.md");
 /// An entry in the table of contents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Entry {
-    /// The heading of one part of the book.
+    /// The heading of a part, which is a group of chapters in the book.
     Part(&'static str),
     /// A page's name in [`PAGES`], followed by its title.
     Page(&'static str, &'static str),
@@ -57,8 +57,8 @@ pub fn page(name: &str) -> Option<(&'static str, &'static str)> {
     PAGES.iter().copied().find(|(known, _)| *known == full)
 }
 
-/// Returns the full name of the page that [`page`] finds. If `name` is a former name, also returns the anchor of the section that
-/// replaced the old page.
+/// Returns the full name of the book page that [`page`] finds. If `name` belongs to a page that has moved, also returns the anchor
+/// of the section that replaced the old page.
 #[must_use]
 pub fn place(name: &str) -> Option<(&'static str, Option<&'static str>)> {
     let padded = format!("{name:0>2}");

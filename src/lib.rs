@@ -81,7 +81,7 @@
 //! ```
 //!
 //! To run a check with many seeds, implement [`CustomCheck`] and pass it to [`Trial::with_check`]. A `CustomCheck` observes each run
-//! as it happens. In addition to the events, it can see which records are committed and which replicas have them.
+//! as it happens. In addition to the events, a `CustomCheck` can see which records are committed and which replicas have them.
 //!
 //! # Testing your application
 //!
@@ -104,8 +104,8 @@
 //!
 //! # Next steps
 //!
-//! * The `examples/` directory has complete programs. `lost_records` finds a seed that loses a record, and `own_check` finds a crash
-//!   that makes a service process an order twice.
+//! * The `examples/` directory has complete programs. The `lost_records` example finds a seed that loses a record, and the
+//!   `own_check` example finds a crash that makes a service process an order twice.
 //! * [`ScenarioBuilder`] covers the most common scenario settings, and `tribunal book scenario-format` documents all of them.
 //!   [`Scenario::load`] reads a scenario file, and [`Scenario::embedded`] returns a built-in scenario.
 //! * [`CLAIMS`] lists the built-in checks, and [`Fact`] lists the event types.
@@ -129,8 +129,8 @@
 //!
 //! **The internal API** consists of the state machines and the simulator: [`broker`], [`controller`], [`coordinator`], [`replica`],
 //! [`raft`], [`log`], [`client`], [`node`], [`context`], [`protocol`] and [`sim::world`]. These modules are public so that you can
-//! read their documentation and so that the `tribunal` command, the exercises and the tests can use them. The internal modules follow
-//! Apache Kafka and change when Kafka does.
+//! read their documentation and so that the `tribunal` command, the exercises and the tests can use them. The internal modules
+//! mirror Apache Kafka, so they change when Kafka changes.
 //!
 //! # Reading the source
 //!

@@ -1,7 +1,7 @@
-//! Builds the multiple-choice options for a question from the cluster's brokers, a group's members, or numbers close to the answer.
+//! Builds the multiple-choice options for a quiz question. The options are brokers, group members, or numbers close to the answer.
 //!
-//! Invariant: the options include both the correct answer and the value at the time the question is asked. The options are distinct
-//! and sorted.
+//! Invariant: the options include the correct answer, and also the answer that would be correct at the time the question is asked.
+//! The options are distinct and sorted.
 
 use super::gauge::GaugeValue;
 use crate::ids::{BrokerId, BrokerSet, ProcessId};
@@ -45,15 +45,16 @@ pub(super) fn choices(
     }
 }
 
-/// Returns the candidate processes and "none". If there are too many candidates, `right` and `then` are kept and the first
-/// candidates fill the remaining slots.
+/// Returns the candidate processes as answer options, plus the option "none". If there are too many candidates, the values `right`
+/// and `then` are always included, and the first candidates fill the remaining slots.
 fn processes(candidates: Vec<ProcessId>, right: GaugeValue, then: GaugeValue) -> Vec<GaugeValue> {
     let mut chosen = vec![right, then, GaugeValue::Nothing];
     chosen.extend(candidates.into_iter().map(GaugeValue::Process));
     first(chosen, PROCESSES + 1)
 }
 
-/// Returns broker sets as options: `right`, `then`, the set of all brokers, and then sets that omit one broker.
+/// Returns sets of brokers to offer as answer options. The order of preference is `right`, `then`, the set of all brokers, and the
+/// sets that omit one broker.
 fn sets(brokers: &[BrokerId], right: GaugeValue, then: GaugeValue) -> Vec<GaugeValue> {
     let all: BrokerSet = brokers.iter().copied().collect();
     let without = brokers.iter().rev().map(|broker| GaugeValue::Brokers(all.without(*broker)));
@@ -67,7 +68,7 @@ fn sets(brokers: &[BrokerId], right: GaugeValue, then: GaugeValue) -> Vec<GaugeV
     chosen
 }
 
-/// Returns numbers close to the answer, spaced in proportion to its magnitude.
+/// Returns numbers close to the correct answer. The larger the answer is, the further apart the numbers are.
 fn numbers(right: GaugeValue, then: GaugeValue, other: Option<u64>) -> Vec<GaugeValue> {
     let mut chosen = vec![right, then];
     chosen.extend(other.map(GaugeValue::Number));

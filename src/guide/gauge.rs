@@ -10,19 +10,19 @@ use crate::trace::view::{PartitionView, ReplicaView};
 
 use super::{Answer, Question, choices, words};
 
-/// The maximum number of steps that an answer cites.
+/// The maximum number of simulation steps that the explanation of an answer cites.
 const STEPS_NAMED: usize = 3;
-/// The maximum distance, in steps, between a change and the key event that describes it.
+/// The maximum number of steps between a change in the tracked value and the event that is cited to explain that change.
 const BEAT_NEARBY: u32 = 12;
 
-/// The value of a measure.
+/// The value of the quantity that a question asks about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum GaugeValue {
     Truth(bool),
     Number(u64),
     Process(ProcessId),
     Brokers(BrokerSet),
-    /// The measure has no value, for example because there is no leader, owner or committed offset.
+    /// The quantity has no value, for example because there is no leader, owner or committed offset.
     Nothing,
 }
 
@@ -32,7 +32,7 @@ pub(super) struct Gauge<'a> {
     spec: &'a QuestionSpec,
     asked_at: Step,
     until: Step,
-    /// The running total, for measures that count events.
+    /// The running total, if the question asks for a count of events.
     count: u64,
     value: GaugeValue,
     /// The value at the time the question is asked.
@@ -46,7 +46,7 @@ pub(super) struct Gauge<'a> {
     other: Option<u64>,
 }
 
-/// Updates all gauges by replaying the events of the run.
+/// Replays the events of the run to update the value that each [`Gauge`] tracks.
 pub(super) fn follow(mut gauges: Vec<&mut Gauge<'_>>, events: &[Event], checks: &[CheckResult]) {
     let Some(end) = gauges.iter().map(|gauge| gauge.until).max() else { return };
     let mut view = View::new();
@@ -100,7 +100,8 @@ impl<'a> Gauge<'a> {
         }
     }
 
-    /// Returns whether an event can change the value. This filter lets measures that scan a whole log skip most events.
+    /// Returns whether an event can change the tracked value. Some values require scanning a whole log, so this filter avoids
+    /// recomputing them for most events.
     fn may_change(&self, fact: &Fact) -> bool {
         match &self.spec.measure {
             Measure::Violation(_) => true,
@@ -115,7 +116,7 @@ impl<'a> Gauge<'a> {
         }
     }
 
-    /// Returns the amount that an event adds to the measure's count.
+    /// Returns the amount that an event adds to the running total.
     fn counted(&self, event: &Event, view: &View) -> u64 {
         let Fact::Client(fact) = &event.fact else { return 0 };
         let is_by = |readers: &Readers| readers.consumers.contains(&event.process);
@@ -132,8 +133,8 @@ impl<'a> Gauge<'a> {
         }
     }
 
-    /// Returns a plausible wrong answer. For a count of consumed records, this is the number of records available. For an offset,
-    /// this is a related offset on the leader.
+    /// Returns a plausible wrong answer. If the question asks how many records were consumed, the wrong answer is the number of
+    /// records available. If the question asks for an offset, the wrong answer is a related offset on the leader.
     fn mistaken_for(&self, view: &View, acknowledged: u64) -> Option<u64> {
         let readable = |readers: &Readers| {
             let is_read =
@@ -154,8 +155,8 @@ impl<'a> Gauge<'a> {
         Some(offset.0)
     }
 
-    /// Returns whether an event explains an unchanged value, such as a send that was not acknowledged, a consumer's new position,
-    /// or a log truncation.
+    /// Returns whether an event explains why the tracked value did not change. Examples are an unacknowledged send, a change in a
+    /// consumer's position and a log truncation.
     fn is_explained_by(&self, event: &Event, view: &View) -> bool {
         let fact = match (&event.fact, &self.spec.measure) {
             (Fact::Client(fact), _) => fact,
@@ -216,8 +217,8 @@ impl<'a> Gauge<'a> {
                     let mut owned = view.group(&group.name)?.owned.iter();
                     owned.find(|owned| owned.partition == id)
                 });
-                // A removed member may not know that it was removed. The most recent owner is the one that the coordinator
-                // assigned.
+                // A member that was removed from the group may still claim the partition, so use the owner that the coordinator
+                // assigned most recently.
                 process(owned.and_then(|owned| owned.owners().last()))
             }
             Measure::Committed(group, at) => {
@@ -236,7 +237,7 @@ impl<'a> Gauge<'a> {
             }
             Measure::Violation(name) => {
                 let violated = checks.iter().find(|check| check.name == *name && check.status == Status::Violated);
-                // A violation without a step applies to the whole run.
+                // If a violation is not tied to a specific step, it applies to the whole run.
                 let found = violated.and_then(|check| check.step.or(Some(self.until)));
                 GaugeValue::Truth(found.is_some_and(|found| found <= step))
             }
@@ -313,16 +314,16 @@ impl<'a> Gauge<'a> {
     }
 }
 
-/// Returns the key event that describes a change. This is either the event itself or a nearby event from the same process at the
-/// same time. For example, a partition's committed metadata changes just before or after the leader election that a learner would
-/// recognize.
+/// Returns the step of the event that best explains a change in the tracked value. The result is either `step` itself or a nearby
+/// step from the same process at the same time. For example, a learner would recognize a leader election more easily than the
+/// metadata change just before or after it.
 fn told_by(events: &[Event], step: Step) -> Step {
     let at = |step: Step| crate::event::event_at(events, step);
     let Some(changed) = at(step) else { return step };
     if changed.is_beat() {
         return step;
     }
-    // Prefer later events, because the controller emits the changes caused by an election before the election itself.
+    // Prefer later events, because the controller emits an election's metadata changes before it emits the election event.
     let beside = (1..=BEAT_NEARBY).flat_map(|apart| [step.0.checked_add(apart), step.0.checked_sub(apart)]).flatten().map(Step);
     let mut beats =
         beside.filter_map(at).filter(|event| event.is_beat() && event.process == changed.process && event.at == changed.at);

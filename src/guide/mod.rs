@@ -1,5 +1,5 @@
-//! Lesson guides. This module locates the moments of a scenario's guide in a run, and computes the answers to the guide's questions
-//! from the run's events.
+//! Lesson guides. This module finds the points at which a scenario's guide pauses a run, and computes the answers to the guide's
+//! questions from the run's events.
 //!
 //! ```
 //! use tribunal::guide::Guide;
@@ -37,16 +37,16 @@ use gauge::Gauge;
 /// A scenario's guide, evaluated against one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Guide {
-    /// The guide's moments, in step order.
+    /// The points at which the guide pauses the run, in step order.
     pub moments: Vec<Moment>,
-    /// One message for each moment or question that does not occur in this run.
+    /// One warning for each guide entry or question that does not apply to this run.
     pub notes: Vec<String>,
 }
 
 /// A point in the run at which the guide shows some text and may ask a question.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Moment {
-    /// The last event that the learner has seen at this moment.
+    /// The last event that the learner has seen when the guide pauses.
     pub step: Step,
     pub text: String,
     pub question: Option<Question>,
@@ -77,8 +77,8 @@ pub struct Answer {
     pub statement: String,
     /// A sentence that introduces the steps in `because`, or explains why there are none.
     pub reason: String,
-    /// The last steps that changed the value. If the value did not change after the question, the list holds the step that set the
-    /// value or a step that explains why it stayed the same.
+    /// The last steps that changed the value that the question asks about. If the value did not change after the question was
+    /// asked, the list holds either the step that set the value or a step that explains the lack of change.
     pub because: Vec<Step>,
 }
 
@@ -90,8 +90,8 @@ pub struct Reply {
 }
 
 impl Guide {
-    /// Locates the moments of the scenario's guide in a run and computes the answers. `checks` holds the check results of the same
-    /// run.
+    /// Finds the points at which the scenario's guide pauses a run, and computes the answers to the guide's questions. `checks`
+    /// holds the check results of the same run.
     #[must_use]
     pub fn of(scenario: &Scenario, events: &[Event], checks: &[CheckResult]) -> Self {
         if scenario.guide.is_empty() || events.is_empty() {
@@ -108,7 +108,7 @@ impl Guide {
                 }
             }
         }
-        // The sort is stable, so moments at the same step keep their order from the scenario file.
+        // The sort is stable, so guide entries at the same step keep their order from the scenario file.
         found.sort_by_key(|(step, _)| *step);
         let mut gauges = Vec::new();
         for (index, (asked_at, spec)) in found.iter().enumerate() {

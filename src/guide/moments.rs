@@ -1,4 +1,4 @@
-//! Finds the step at which each moment of a guide occurs in a run.
+//! Finds the simulation step at which each stop of a lesson's guide occurs.
 
 use std::collections::BTreeMap;
 
@@ -6,10 +6,10 @@ use crate::event::{ControllerFact, Event, Fact};
 use crate::ids::{PartitionIndex, ProcessId, Step, TopicId, TopicPartition};
 use crate::scenario::{ActionCounter, MomentSpec, RecordCounter, Trigger, When};
 
-/// Returns the step of each moment, or `None` for a moment whose event does not occur in the run.
+/// Returns the simulation step of each guide stop, or `None` for a stop whose triggering event does not occur in the run.
 ///
-/// A moment that is scheduled by time maps to the last event at or before that time. This ensures that the display already shows a
-/// network partition that starts at the same time.
+/// A stop that is scheduled for a specific time maps to the last event at or before that time. As a result, a network partition
+/// that starts at the same time is already visible at the stop.
 pub(super) fn steps(guide: &[MomentSpec], events: &[Event]) -> Vec<Option<Step>> {
     let mut steps: Vec<Option<Step>> = vec![None; guide.len()];
     let mut waiting: Vec<(usize, &Trigger)> = Vec::new();

@@ -112,8 +112,8 @@ pub(super) fn statement(value: GaugeValue, measure: &Measure, names: &Names, whe
     format!("{first}{}, {what}.", letters.as_str())
 }
 
-/// Returns the Kafka rule that explains an answer, for learners who answered incorrectly. Returns `None` if the cited steps are
-/// explanation enough.
+/// Returns the Kafka rule that explains an answer, for learners who answered incorrectly. Returns `None` if the cited events
+/// already explain the answer.
 pub(super) fn rule(value: GaugeValue, measure: &Measure, names: &Names, facts: Option<&PartitionFacts>) -> Option<String> {
     let brokers = |brokers: &[BrokerId]| {
         let names: Vec<_> = brokers.iter().map(|broker| names.process(ProcessId::Broker(*broker)).into_owned()).collect();

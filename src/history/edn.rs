@@ -104,10 +104,10 @@ impl<R: Read> Tokens<R> {
         HistoryError { line: self.line, message: message.into() }
     }
 
-    /// Returns the next token, skipping comments, tags (`#jepsen.history.Op`) and discarded forms (`#_ form`).
+    /// Returns the next token. Comments, tags (`#jepsen.history.Op`) and discarded forms (`#_ form`) are skipped.
     pub(super) fn next(&mut self) -> Result<Token, HistoryError> {
-        // `#_ #_ a b` discards both forms. Count the pending discards instead of recursing, because a long chain of them could
-        // overflow the stack.
+        // In EDN, `#_ #_ a b` discards both `a` and `b`. Count the pending discards instead of recursing, because a long chain of
+        // `#_` markers could overflow the stack.
         let mut discarded = 0_u64;
         loop {
             match (self.raw()?, discarded) {

@@ -50,9 +50,9 @@ pub use record::record;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
     pub operations: Vec<Operation>,
-    /// The keys as they appear in the file. In a Jepsen history, a key identifies one topic partition.
+    /// The Jepsen keys as they appear in the history file. In a Jepsen history, a key identifies one topic partition.
     pub keys: Vec<Scalar>,
-    /// The partition name for each key, such as `orders-0`. Histories written by Jepsen have no names.
+    /// The partition name for each Jepsen key, such as `orders-0`. Histories written by Jepsen have no names.
     pub names: BTreeMap<Key, String>,
     /// The table of strings and other non-numeric values.
     pub texts: Vec<String>,
@@ -61,7 +61,7 @@ pub struct History {
     pub removed: Option<BTreeMap<Key, Vec<(u64, u64)>>>,
     /// The anomalies that the run's configuration does not rule out.
     pub unpromised: Vec<Unpromised>,
-    /// The injected faults, which are included only for people who read the file.
+    /// The injected faults. The checker ignores this list, which exists only for people who read the history file.
     pub faults: Vec<(Moment, String)>,
 }
 
@@ -69,7 +69,7 @@ pub struct History {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Key(pub u32);
 
-/// A record value or a key.
+/// A record value, or a Jepsen key that identifies a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Scalar {
     Number(i64),
@@ -99,8 +99,8 @@ pub struct Operation {
     /// The records that the operation sent and read, in order. If the operation never completed, these are the records that it
     /// tried to send.
     pub actions: Vec<Action>,
-    /// For `:assign` and `:subscribe`, the requested keys. For other operations, the keys that a rebalance moved during the
-    /// operation.
+    /// The partitions that an `:assign` or `:subscribe` operation requested. For any other operation, the list holds the partitions
+    /// that a rebalance moved during the operation.
     pub keys: Vec<Key>,
     /// Whether the operation is an `:assign` that seeks to the beginning.
     pub starts_anew: bool,
@@ -127,7 +127,7 @@ pub enum Function {
     Transaction,
     Assign,
     Subscribe,
-    /// Any function that the checker ignores, such as `:crash`.
+    /// Any operation type that the checker ignores, such as `:crash`.
     Other,
 }
 
@@ -189,7 +189,8 @@ impl OperationOutcome {
 }
 
 impl History {
-    /// Returns the name of a key, such as `orders-0`. If the history has no names, the result has the form `key 0`.
+    /// Returns the partition name for a Jepsen key, such as `orders-0`. If the history has no names, the result has the form `key
+    /// 0`.
     #[must_use]
     pub fn key_name(&self, key: Key) -> String {
         self.names.get(&key).cloned().unwrap_or_else(|| {

@@ -45,7 +45,7 @@ struct Reader<R> {
     known_texts: BTreeMap<Vec<u8>, u32>,
     /// The pending operation of each process.
     invoked: BTreeMap<i64, Operation>,
-    /// The number of maps parsed so far, which defines their order.
+    /// The number of EDN maps parsed so far, which is used to assign sequence numbers.
     count: u64,
     /// The combined number of operations and records parsed so far.
     records: u64,
@@ -67,10 +67,10 @@ struct Entry {
     process: Option<Option<i64>>,
     entry_type: Option<EntryType>,
     function: Option<Function>,
-    /// The kind of Tribunal annotation, if the entry is one.
+    /// The kind of Tribunal annotation that this entry contains, if any.
     note: Option<Note>,
     value: EntryValue,
-    /// The reason that the value is not valid for a client operation. Nemesis entries may have arbitrary values.
+    /// The error to report if this entry is a client operation with an invalid `:value`. Nemesis entries may have arbitrary values.
     value_error: Option<HistoryError>,
     rebalanced: Vec<Key>,
     starts_anew: bool,
@@ -211,7 +211,7 @@ impl<R: Read> Reader<R> {
         }
         if let Err(error) = self.keys_or_actions(&mut entry.value, depth) {
             entry.value_error = Some(error);
-            // Skipping fails too if the EDN syntax itself is invalid.
+            // Skip the rest of the invalid value. If the EDN syntax itself is invalid, skipping also fails.
             self.tokens.skip_to(depth)?;
         }
         Ok(())
@@ -417,7 +417,7 @@ impl<R> Reader<R> {
                     return error(format!("process {process} completes :{ended}, but it invoked :{begun} on line {line}"));
                 }
                 (operation.invoked, operation.outcome) = (waiting.invoked, outcome);
-                // The completion from a crashed client may omit the records that the client tried to send.
+                // If a client crashed, its completion entry may omit the records that it tried to send.
                 if operation.actions.is_empty() && outcome != OperationOutcome::Ok {
                     operation.actions = waiting.actions;
                 }
@@ -428,7 +428,7 @@ impl<R> Reader<R> {
         Ok(())
     }
 
-    /// Adds the operations that never completed, with an unknown outcome.
+    /// Adds the operations that never completed, and marks their outcome as unknown.
     fn end(&mut self) {
         for (_, mut operation) in std::mem::take(&mut self.invoked) {
             operation.completed.order = u64::MAX;

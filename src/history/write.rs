@@ -122,7 +122,8 @@ impl History {
     }
 
     fn put_reads(&self, line: &mut String, reads: &[Action]) {
-        // Group the reads by key, because each key can appear only once in the map. The records for each key keep their order.
+        // Group the consumed records by partition, because an EDN map can contain each partition only once. The records of each
+        // partition keep their order.
         let mut reads: Vec<&Action> = reads.iter().collect();
         reads.sort_by_key(|read| read.key);
         line.push_str("[:poll {");

@@ -1,4 +1,4 @@
-//! Formats the records and consumers of a live session as scenario keys.
+//! Formats the records and consumers of a live session as TOML entries for a scenario file.
 
 use super::script::quoted;
 use crate::event::TransactionCall;
@@ -18,7 +18,7 @@ pub struct RecordText {
 /// The settings of a consumer to start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReaderText {
-    /// The consumer group in which to subscribe to the topic, or `None` to assign partitions manually.
+    /// The consumer group to join when subscribing to the topic, or `None` to assign partitions manually.
     pub group: Option<String>,
     pub topic: String,
     /// The partitions to assign if the consumer has no group.
@@ -27,7 +27,8 @@ pub struct ReaderText {
     pub from: Option<String>,
     /// The consumer's Kafka configuration.
     pub config: Vec<(String, String)>,
-    /// Whether the application takes 1 ms to process each record, which allows the consumer to be stopped between records.
+    /// Whether the application takes 1 ms to process each record. The delay makes it possible to stop the consumer between two
+    /// records.
     pub is_slow: bool,
 }
 
@@ -37,7 +38,7 @@ pub(super) fn config_key(config: &[(String, String)]) -> Option<String> {
     (!config.is_empty()).then(|| format!("config = {{ {} }}", pairs.collect::<Vec<_>>().join(", ")))
 }
 
-/// Returns the value of the scenario key `call` for a transaction call.
+/// Returns the name of a transaction API call, as written in a scenario's `call` key.
 ///
 /// # Panics
 ///

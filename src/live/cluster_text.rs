@@ -14,15 +14,16 @@ pub struct ClusterText {
     pub(super) tables: String,
     /// The names of the topics in `[[topics]]`.
     pub(super) topics: Vec<String>,
-    /// The names of the cluster's regions, and the name of the cluster's own end of a `[line]`. Faults refer to these names, so
-    /// external clients cannot use them.
+    /// The names of the cluster's regions, plus the name that a `[line]` table gives to this cluster. Faults refer to these names,
+    /// so external clients cannot use them.
     pub(super) places: Vec<String>,
-    /// The external clients that are listed in regions, and the client at the other end of the `[line]`.
+    /// The external clients that the regions list, plus the client that represents the applications at the remote end of the
+    /// `[line]`.
     pub(super) expected: Vec<String>,
     /// The scenario's `[[faults]]` tables as TOML.
     pub(super) faults: String,
     pub(super) fault_count: usize,
-    /// The offset of the session's wall clocks from the wall clock of an ordinary simulated run, in µs.
+    /// The difference between the session's wall-clock time and the wall-clock time of an ordinary simulated run, in microseconds.
     pub(super) ahead_us: i64,
     /// The name, clock offset and clock drift of each server.
     clocks: Vec<(String, i64, i32)>,
@@ -69,9 +70,9 @@ const SERVED: &str = "profile = \"kafka\"\ncluster = { brokers = 3 }";
 
 /// The default broker settings for `tribunal serve`, which a scenario can override.
 ///
-/// `group.initial.rebalance.delay.ms` differs from Kafka's default, which makes a new group wait three seconds for more members.
-/// `default.replication.factor` is also raised, because an automatically created topic with a single replica would be unavailable
-/// as soon as its broker crashed.
+/// `group.initial.rebalance.delay.ms` is lowered, because Kafka's default makes a new group wait three seconds for more members.
+/// `default.replication.factor` is raised, because an automatically created topic with a single replica would be unavailable as
+/// soon as its broker crashed.
 const SETTINGS: &str = r#"
 "auto.create.topics.enable" = true
 "group.initial.rebalance.delay.ms" = 0
@@ -127,8 +128,8 @@ impl ClusterText {
         {
             let replicas = scenario.map_or(3, |scenario| scenario.cluster.brokers.min(3));
             add_missing(config, &format!("{SETTINGS}\"default.replication.factor\" = {replicas}"));
-            // Lower the replication of the internal topics, as Kafka's sample configuration does. With the defaults, a small
-            // cluster could support neither groups nor transactions.
+            // Lower the replication factor of the internal topics, as Kafka's sample configuration does. With the defaults, a small
+            // cluster could not support consumer groups or transactions.
             if replicas < 3 {
                 let internal = format!(
                     "\"offsets.topic.replication.factor\" = {replicas}\n\"transaction.state.log.replication.factor\" = {replicas}\n\
@@ -141,7 +142,7 @@ impl ClusterText {
         let fault_count = faults.as_ref().and_then(toml::Value::as_array).map_or(0, Vec::len);
         let faults = faults.map(|faults| Table::from_iter([("faults".to_owned(), faults)]).to_string()).unwrap_or_default();
         // A scenario's guarantees normally follow from its producers' settings. The settings of external clients are unknown, so
-        // assume the one guarantee that every application relies on.
+        // assume only that records acknowledged with acks=all are durable, which every application relies on.
         add_missing(&mut root, "expect = { holds = [\"acks-all-durable\"] }");
         let line = scenario.and_then(|scenario| scenario.geography.line.as_ref());
         root.extend(line.map(|line| ("line".to_owned(), line_table(line))));
@@ -188,7 +189,8 @@ impl ClusterText {
     }
 }
 
-/// Builds the `[line]` table with an explicit cluster name, because a session's scenario is always named `session`.
+/// Builds the `[line]` table, which describes the link to another cluster. The table names this cluster explicitly, because a
+/// session's scenario is always named `session`.
 fn line_table(line: &Line) -> toml::Value {
     let distance = line.distance.map(|distance| ("distance", time_text(distance)));
     let keys = [("from", line.from.clone()), ("to", line.to.clone())].into_iter().chain(distance);

@@ -1,5 +1,5 @@
-//! Collects notifications about background consumers, which keep running between commands, and about cluster changes that can delay
-//! a command.
+//! Collects notifications about background consumers and about cluster changes that can delay a command. A background consumer
+//! keeps running between commands.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +15,8 @@ const NEWS_MAX: usize = 10_000;
 pub(super) struct LiveMembers {
     processes: Vec<ProcessId>,
     news: Vec<Event>,
-    /// The records that brokers have sent to the background consumers. Retaining them is acceptable because a session also retains
-    /// every record that it produces.
+    /// The records that brokers have sent to the background consumers. The memory cost is acceptable, because a session already
+    /// retains every record that it produces.
     fetched: BTreeMap<(TopicPartition, Offset), Record>,
 }
 

@@ -79,11 +79,11 @@ pub struct Live {
     last_command_at: Instant,
     /// A flag that interrupts the current command when set. See [`Live::stop_by`].
     stop: Arc<AtomicBool>,
-    /// The gate that connects external clients and paces the session's clock, if the cluster is being served.
+    /// The I/O layer that connects external clients and controls the session's clock, if the session has external clients.
     gate: Option<Box<dyn Gate>>,
     /// The external clients, indexed by `client.id`. Each client also has a scenario name, which cannot contain dots or spaces.
     applications: BTreeMap<String, (String, ProcessId)>,
-    /// The startup events, buffered until the gate is opened. The value is `None` if no gate is pending.
+    /// The startup events, which are buffered until [`Live::open`] is called, or `None` if no such call is expected.
     early: Option<Vec<LocatedEvent>>,
     /// The writer for the session file, if the session is being recorded.
     writer: Option<SessionWriter>,
@@ -111,7 +111,7 @@ pub struct Struck {
     pub number: usize,
     /// Whether the fault had no effect because its target matched no process.
     pub was_missed: bool,
-    /// The processes that each of the fault's targets matched, in order. For a link fault, the list covers both sides.
+    /// The processes that each of the fault's targets matched, in order. For a link fault, both ends of the link are listed.
     pub matched: Vec<Vec<ProcessId>>,
 }
 
@@ -122,7 +122,7 @@ impl Live {
         Self::run(SessionScript::new(seed), None).expect("an empty session is a valid scenario")
     }
 
-    /// Starts the cluster that a [`ClusterText`] defines, ready for a gate. Returns an error if the definition is invalid.
+    /// Starts the cluster that `cluster` defines for external clients. Returns an error if the definition is invalid.
     pub fn start_cluster(seed: u64, cluster: ClusterText) -> Result<Self, ScenarioError> {
         Self::run(SessionScript::of_cluster(seed, cluster), Some(Vec::new()))
     }
@@ -135,7 +135,7 @@ impl Live {
         if early.is_some() {
             world.keep_inputs(&scenario, seed);
         }
-        // Only a served cluster has faults at this point.
+        // Only a cluster for external clients can have faults at this point.
         let ends = scenario.faults.iter().map(|fault| {
             let begins = match fault.when {
                 When::At(at) => at,
@@ -178,12 +178,12 @@ impl Live {
         Ok(live)
     }
 
-    /// Registers an interrupt flag. A command returns early when `stop` is set, and the next command resumes from that point.
+    /// Registers an interrupt flag. When `stop` is set, the current command returns early. The simulation then resumes from there.
     pub fn stop_by(&mut self, stop: Arc<AtomicBool>) {
         self.stop = stop;
     }
 
-    /// Returns the true simulation time.
+    /// Returns the simulated time, which is unaffected by clock faults.
     #[must_use]
     pub fn now(&self) -> Instant {
         self.world.now()
@@ -268,7 +268,7 @@ impl Live {
         client.map_or_else(|| process.to_string(), str::to_owned)
     }
 
-    /// Returns whether the named process is up. Returns `None` if there is no such process or the name refers to a role.
+    /// Returns whether the named process is up. Returns `None` if no process has that name or if `name` is a role.
     #[must_use]
     pub fn is_named_up(&self, name: &str) -> Option<bool> {
         self.world.processes().find(|(process, _)| self.name_of(*process) == name).map(|(_, is_up)| is_up)
@@ -307,7 +307,7 @@ impl Live {
         self.script.whole(Duration((end / 1_000 + 1) * 1_000).min(DURATION_MAX))
     }
 
-    /// Runs an `[[admin]]` command (a `do` value) and waits for its response. An invalid command fails and has no effect.
+    /// Runs an admin command in the syntax of `[[admin]]` and waits for the response. An invalid command fails and has no effect.
     pub fn order(&mut self, command: &str) -> Result<Answer, ScenarioError> {
         self.responses.clear();
         self.execute(vec![ScriptEntry::Admin(command.to_owned())])?;
@@ -357,7 +357,7 @@ impl Live {
         Ok((id, process))
     }
 
-    /// Returns the background consumers' records and notifications, and the cluster changes, since the last call.
+    /// Returns the records and notifications of background consumers, and any cluster changes, that are new since the last call.
     pub fn take_news(&mut self) -> Vec<Event> {
         self.members.take_news()
     }
@@ -365,7 +365,7 @@ impl Live {
     /// Closes a consumer and waits until it has left its group, if it has one. Returns the same errors as [`Live::order`].
     pub fn stop_reader(&mut self, id: &str, process: ProcessId, has_group: bool) -> Result<(), ScenarioError> {
         self.execute(vec![ScriptEntry::Close { id: id.to_owned() }])?;
-        // A consumer without a group emits no event to wait for.
+        // A consumer without a group emits no event when it closes, so there is nothing to wait for.
         let limit = if has_group { Duration::from_secs(5) } else { Duration::from_millis(1) };
         self.run_for(limit, |event| event.process == process && matches!(&event.fact, Fact::Client(ClientFact::GroupLeft { .. })));
         Ok(())
@@ -439,8 +439,8 @@ impl Live {
             })
     }
 
-    /// Returns the cluster-wide value of a configuration key from the scenario text, or `None` if the key is not set. Use this for
-    /// keys that have no effect on the simulation itself.
+    /// Returns the cluster-wide value of a configuration key from the scenario text, or `None` if the key is not set. This method
+    /// is meant for configuration keys that have no effect on the simulation itself.
     #[must_use]
     pub fn cluster_setting(&self, key: &str) -> Option<String> {
         let tables: toml::Table = self.script.cluster().tables.parse().ok()?;
@@ -545,10 +545,10 @@ impl Live {
         Instant((self.now().0 / 1_000 + 1) * 1_000)
     }
 
-    /// Appends entries to the script, parses the script as a scenario, and schedules the entries in the simulator.
+    /// Appends entries to the session's scenario text, parses the text, and schedules the entries in the simulator.
     ///
-    /// Returns the processes that each fault target matches, or `None` if a fault matches no process. A fault without a target is
-    /// left out of the script, because `run` would reject the saved scenario.
+    /// Returns the processes that each fault target matches, or `None` if a fault matches no process. Such a fault is removed from
+    /// the text, because `tribunal run` would reject the saved scenario.
     fn execute(&mut self, entries: Vec<ScriptEntry>) -> Result<Option<Vec<Vec<ProcessId>>>, ScenarioError> {
         // Two commands must not share a timestamp, but some commands, such as starting a consumer, do not advance the simulation.
         if self.now() < self.last_command_at {
@@ -560,7 +560,7 @@ impl Live {
         entries.into_iter().for_each(|entry| self.script.add(at, entry));
         self.note_topics();
         let read = Scenario::read(&self.script.since(at, DURATION_MAX), "session");
-        // Remove a rejected entry from the script. Otherwise, the entry would cause every later command to fail.
+        // Remove a rejected entry from the scenario text. Otherwise, the entry would cause every later command to fail.
         let scenario = read.inspect_err(|_| self.script.remove_from(at, size))?;
         if !scenario.faults.is_empty() {
             // Roles are resolved when the fault fires, so advance the simulation to that time first.
@@ -569,7 +569,7 @@ impl Live {
                 self.script.remove_from(at, size);
                 return Ok(None);
             }
-            // The scenario reader rejects a named process on both sides of a fault, but a role can be resolved only now.
+            // The parser rejects a fault that names one process at both ends of a link, but roles can be resolved only now.
             if let Some(process) = scenario.faults.iter().find_map(|fault| self.world.targets().on_both_sides(&fault.action)) {
                 self.script.remove_from(at, size);
                 let message = format!("`{}` is on both sides of the fault", self.name_of(process));

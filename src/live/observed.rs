@@ -24,7 +24,7 @@ pub(super) struct Observed {
     pub(super) halts: Vec<Halt>,
     /// The most recent ISR proposed by each partition's leader.
     proposed: BTreeMap<TopicPartition, BrokerSet>,
-    /// The partitions whose ISR has been set by a leader's proposal at least once.
+    /// The partitions whose leader has changed the ISR at least once.
     by_leader: BTreeSet<TopicPartition>,
 }
 
@@ -38,8 +38,8 @@ impl Observed {
     }
 
     /// Returns the members of an ISR in the order that Kafka's controller stores them. The controller starts with the replica order
-    /// and preserves it when removing members. A leader's proposal is ordered by broker id instead, because Kafka 4.3.0 builds it
-    /// from a `HashSet` of small integers.
+    /// and preserves it when removing members. An ISR that a leader proposes is ordered by broker ID instead, because Kafka 4.3.0
+    /// builds the proposal from a `HashSet` of small integers.
     pub(super) fn in_order(&self, partition: TopicPartition, replicas: &[BrokerId], isr: BrokerSet) -> Vec<BrokerId> {
         if self.by_leader.contains(&partition) {
             return isr.iter().collect();

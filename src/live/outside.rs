@@ -1,9 +1,9 @@
-//! Sessions with external clients. Such a session is paced by an external clock, and real applications connect to it.
+//! Sessions with external clients. Real applications connect to such a session, and an external clock controls how fast it runs.
 //!
 //! Each external client appears in the session's scenario text as a consumer that does nothing. This placeholder gives the client a
 //! name that faults and the trace can use, and keeps client numbers stable in a saved session.
 //!
-//! Invariant: simulated time never runs ahead of the gate's clock, except by the few milliseconds that [`Pace::until`] allows.
+//! Invariant: simulated time never runs ahead of the [`Gate`]'s clock, except by the few milliseconds that [`Pace::until`] allows.
 
 use std::panic::Location;
 use std::path::Path;
@@ -18,13 +18,13 @@ use crate::sim::world::World;
 use crate::time::{Duration, Instant};
 use crate::trace::TraceError;
 
-/// The I/O layer of a session with external clients. A gate passes their requests to the simulator, returns the responses, and
-/// paces simulated time with its own clock. `tribunal serve` implements the gate with sockets.
+/// The I/O layer of a session with external clients. A `Gate` passes client requests to the simulator, returns the responses, and
+/// keeps simulated time in step with its own clock. `tribunal serve` implements this trait with sockets.
 pub trait Gate {
-    /// Passes incoming requests to the simulator and collects outgoing responses. Blocks until new input arrives, or until the
-    /// clock reaches either the simulator's next scheduled entry or `until`. The simulation must not advance beyond `until`.
+    /// Passes incoming requests to the simulator and collects outgoing responses. Blocks until new input arrives, the simulator has
+    /// scheduled work that is due, or the clock reaches `until`. The simulation must not advance beyond `until`.
     fn exchange(&mut self, world: &mut World, until: Instant) -> Pace;
-    /// Notifies the gate that an external client has been assigned a process in the session.
+    /// Called when an external client has been assigned a simulated process in the session.
     fn admit(&mut self, name: &str, process: ProcessId);
     /// Called for every event, in order.
     fn observe(&mut self, event: &Event, source: &'static Location<'static>);
@@ -33,14 +33,14 @@ pub trait Gate {
     fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError>;
 }
 
-/// The result of an exchange, which determines how the session proceeds.
+/// The result of [`Gate::exchange`], which determines how the session proceeds.
 #[derive(Clone, Debug, Default)]
 pub struct Pace {
     /// The time up to which the simulation may advance.
     pub until: Instant,
-    /// The requested names of newly connected external clients that have no process in the session yet.
+    /// The names requested by external clients that have just connected and have no simulated process yet.
     pub newcomers: Vec<String>,
-    /// Whether work outside the simulation is waiting for the caller of [`Live::serve`].
+    /// Whether [`Live::serve`] should return so that its caller can handle work outside the simulation.
     pub is_called: bool,
 }
 
@@ -48,8 +48,8 @@ pub struct Pace {
 /// session shuts down.
 const STEPS_MAX: Step = Step(u32::MAX - (1 << 20));
 
-/// The number of inputs that the simulator processes between exchanges with the gate. The value is large enough to amortize the
-/// cost of an exchange, and small enough not to delay responses.
+/// The number of inputs that the simulator processes between calls to [`Gate::exchange`]. The number is large enough to amortize
+/// the cost of a call, and small enough not to delay responses.
 const TURNS_AT_ONCE: u32 = 32;
 
 impl Live {
@@ -59,7 +59,7 @@ impl Live {
         &self.world
     }
 
-    /// Attaches a gate, whose clock paces the session from then on.
+    /// Attaches a [`Gate`]. From then on, simulated time follows the clock of that `Gate`.
     pub fn open(&mut self, mut gate: Box<dyn Gate>) {
         for (event, source) in self.early.take().into_iter().flatten() {
             gate.observe(&event, source);
@@ -71,13 +71,13 @@ impl Live {
         }
     }
 
-    /// Runs the session until the gate requests attention ([`Pace::is_called`]) or the session ends.
+    /// Runs the session until [`Pace::is_called`] is set or the session ends.
     pub fn serve(&mut self) {
         self.run_by_gate(super::limits::last_command_time(), &mut |_| false, true);
     }
 
-    /// Writes the trace of a session with external clients, which a scenario alone cannot reproduce. Returns whether the trace is
-    /// complete, or `None` if the session has no gate.
+    /// Writes the trace of a session with external clients. A scenario alone cannot reproduce such a session. Returns whether the
+    /// trace is complete, or `None` if no [`Gate`] is attached.
     ///
     /// Returns an error if the file cannot be written or the session cannot be expressed as a scenario.
     pub fn save_trace(&mut self, file: &Path) -> Option<Result<bool, String>> {
@@ -100,7 +100,8 @@ impl Live {
         self.failed_assertion().is_some() || is_full
     }
 
-    /// Like `run_until`, but paced by the gate. If `ends_on_call` is set, the method also returns when the gate requests attention.
+    /// Like `run_until`, but keeps simulated time in step with the [`Gate`]'s clock. If `ends_on_call` is true, the method also
+    /// returns when [`Pace::is_called`] is set.
     pub(super) fn run_by_gate(&mut self, until: Instant, is_done: &mut dyn FnMut(&Event) -> bool, ends_on_call: bool) -> bool {
         let mut is_found = false;
         while let Some(mut gate) = self.gate.take() {
@@ -128,18 +129,18 @@ impl Live {
         is_found | self.observe_events(is_done)
     }
 
-    /// Processes the inputs that are due by `end`, but may stop early to let the gate run.
+    /// Processes the inputs that are due by `end`. The method may stop early so that the [`Gate`] can perform I/O.
     fn catch_up(&mut self, end: Instant, is_done: &mut dyn FnMut(&Event) -> bool) -> bool {
         let mut is_found = false;
         let has_late_answers = self.world.has_late_answers();
         for _ in 0..TURNS_AT_ONCE {
-            // The gate lets the simulation run slightly ahead of its clock, but the simulation must not skip a response delay that
-            // has just started.
+            // The simulation may normally run slightly ahead of the real clock, but doing so now would cut short a response delay
+            // that a fault has just injected.
             if !has_late_answers && self.world.has_late_answers() {
                 break;
             }
-            // Advance only as far as there is work to do, so that the next request does not find the simulation ahead of the clock.
-            // Also stop as soon as a response is ready, so that the gate can send it immediately.
+            // Advance only as far as there is work to do, so that the simulation is not ahead of the real clock when the next
+            // request arrives. Also stop as soon as a response is ready, so that the response can be sent immediately.
             let Some(next) = self.world.next_time().filter(|next| *next <= end && !self.world.has_arrivals()) else { break };
             let is_idle = !self.take_turn(next);
             is_found |= self.observe_events(is_done);
@@ -152,9 +153,9 @@ impl Live {
 
     /// Returns the time at which a command will take effect.
     ///
-    /// The simulation must advance to a fault's time before the fault fires, and an external client that connects in the meantime
-    /// changes the scenario text. With a gate, this method therefore advances the simulation first, before the fault is added to
-    /// the text.
+    /// The simulation must advance to a fault's start time before the fault fires. An external client that connects in the meantime
+    /// changes the scenario text. If the session has external clients, this method therefore advances the simulation before the
+    /// fault is added to the text.
     pub(super) fn time_for(&mut self, entries: &[ScriptEntry]) -> Instant {
         let has_fault = entries.iter().any(|entry| matches!(entry, ScriptEntry::Fault { .. }));
         while has_fault && self.gate.is_some() && !self.is_over() {
@@ -182,8 +183,8 @@ impl Live {
         self.script.set_topics(topics.collect());
     }
 
-    /// Rewrites a fault's keys to use the scenario names of external clients. A client that has not connected yet is assigned a
-    /// process now, so that the fault can affect its very first request.
+    /// Replaces each `client.id` in a fault's TOML with the client's name in the scenario. A client that has not connected yet is
+    /// assigned a simulated process now, so that the fault can affect the client's first request.
     pub(super) fn with_application_names(&mut self, action: &str) -> String {
         let Some(mut gate) = self.gate.take() else { return action.to_owned() };
         let mut text = action.to_owned();
@@ -234,7 +235,7 @@ impl Live {
     }
 }
 
-/// Returns the process names in those keys of a fault that can target clients.
+/// Returns the process names in a fault's TOML, considering only the keys that can target clients.
 fn targets_of(action: &str) -> Vec<String> {
     fn strings(value: &toml::Value, into: &mut Vec<String>) {
         match value {

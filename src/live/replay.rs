@@ -53,8 +53,8 @@ pub struct SessionFile {
 /// The result of replaying a session.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Replay {
-    /// The trace, in the form that [`Live::save_trace`](super::Live::save_trace) writes. After `difference`, the trace shows how
-    /// this version of Tribunal handles the recorded inputs, for as long as those inputs remain valid.
+    /// The trace, in the form that [`Live::save_trace`](super::Live::save_trace) writes. If the replay diverges from the recording,
+    /// the trace continues with this version's behavior for as long as the recorded inputs remain valid.
     pub trace: Trace,
     /// The first step at which the replay differs from the recorded session, if any.
     pub difference: Option<Step>,
@@ -117,14 +117,14 @@ impl SessionFile {
         let mut fits = true;
         loop {
             match SessionPart::take(&mut body).map_err(|error| error.to_string())? {
-                // Every remaining event has a four-byte check value, so the remaining file size bounds the work that a corrupt
-                // input count can cause.
+                // The file stores a four-byte hash for every event. The remaining file size therefore limits the number of events,
+                // even if an input's count is corrupt.
                 SessionPart::Input(input) if difference.is_none() => replayed.give(input, body.len() / 4)?,
                 SessionPart::Checks(values) if difference.is_none() => {
                     difference = values.into_iter().find_map(|value| replayed.check(value).err());
                 }
-                // A release that fixes a bug in the cluster produces different events. Keep replaying the clients' inputs anyway,
-                // until an input refers to something that does not exist.
+                // A Tribunal release that fixes a bug in the simulated cluster produces different events. Keep replaying the
+                // clients' inputs anyway, until an input refers to something that does not exist.
                 SessionPart::Input(input) if fits => {
                     let mut given = Ok(());
                     let events_max = body.len() / 4 + EVENTS_MORE;
@@ -154,7 +154,7 @@ struct Replayed {
     world: World,
     /// A reusable buffer for new events.
     events: Vec<LocatedEvent>,
-    /// The events whose check values have not been read yet.
+    /// The replayed events that have not yet been compared with their recorded hashes.
     unchecked: VecDeque<LocatedEvent>,
     checked: Vec<LocatedEvent>,
     /// A scratch buffer for [`check_value`].
@@ -162,7 +162,8 @@ struct Replayed {
 }
 
 impl Replayed {
-    /// Applies a recorded input to the simulator. Fails if more than `events_max` events are left unchecked.
+    /// Applies a recorded input to the simulator. Fails if more than `events_max` events are waiting to be compared with the
+    /// recording.
     fn give(&mut self, input: WorldInput, events_max: usize) -> Result<(), String> {
         match input {
             WorldInput::Entries { count } => {
@@ -216,7 +217,7 @@ impl Replayed {
         self.world.take_arrivals();
     }
 
-    /// Compares the next event with its recorded check value. Returns the step as an error if the event differs or is missing.
+    /// Compares the next event with its recorded hash. Returns the step number as an error if the event differs or is missing.
     fn check(&mut self, value: u32) -> Result<(), Step> {
         let (event, source) = self.unchecked.pop_front().ok_or(self.world.next_step())?;
         let (step, is_same) = (event.step, check_value(&event, &mut self.buffer) == value);

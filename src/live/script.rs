@@ -22,11 +22,11 @@ pub(super) enum ScriptEntry {
     Transact { id: String, call: String },
     /// A command that closes a client.
     Close { id: String },
-    /// A fault's keys without any times, and the name of its duration key if the fault can be ended.
+    /// A fault's TOML keys, excluding any times. If the fault can be ended, `ends_by` names the key that sets its duration.
     Fault { action: String, ends_by: Option<&'static str> },
 }
 
-/// An upper bound on the bytes that an entry adds to the text beyond its own content, for the table header, times and key names.
+/// An upper bound on the bytes that an entry's table header, times and key names add to the scenario text.
 const ENTRY_OVERHEAD: usize = 200;
 
 impl ScriptEntry {
@@ -117,7 +117,7 @@ impl SessionScript {
         self.seed
     }
 
-    /// Returns the offset of the session's wall clocks from the wall clock of an ordinary simulated run, in µs.
+    /// Returns the difference between the session's wall-clock time and that of an ordinary simulated run, in microseconds.
     pub(super) fn ahead_us(&self) -> i64 {
         self.cluster.ahead_us
     }
@@ -125,7 +125,7 @@ impl SessionScript {
     /// Returns the name and number for the next client. Number 1 is reserved for the admin client.
     pub(super) fn next_client(&self, letter: char) -> (String, usize) {
         let of_its_kind = self.clients.iter().filter(|client| client.id.starts_with(letter)).count();
-        // The user may already have chosen a name with a higher number.
+        // Skip any generated name that the user has already given to another client.
         let names = (of_its_kind + 1..).map(|number| format!("{letter}{number}"));
         let free = names.into_iter().find(|name| !self.has_client(name)).unwrap_or_default();
         (free, self.clients.len() + 2)
@@ -156,8 +156,8 @@ impl SessionScript {
     /// Creates processes for the external clients that the cluster's regions or response faults refer to. Returns a map from each
     /// `client.id` to the client's scenario name and process.
     ///
-    /// Other external clients get a process when they connect. These clients get a process at startup, so that a fault can affect
-    /// their first request.
+    /// An external client normally gets a process when it connects. Creating the process at startup allows a fault to affect the
+    /// client's first request.
     pub(super) fn add_applications_of_faults(&mut self) -> BTreeMap<String, (String, ProcessId)> {
         let mut applications = BTreeMap::new();
         let faults: toml::Table = self.cluster.faults.parse().unwrap_or_default();
@@ -181,7 +181,7 @@ impl SessionScript {
         self.clients.iter().find(|client| client.number == number).map(|client| client.id.as_str())
     }
 
-    /// Returns the name and number of the existing producer that has exactly these keys, if any.
+    /// Returns the name and number of the existing producer that is defined by exactly these TOML keys, if any.
     pub(super) fn producer_of(&self, keys: &[String]) -> Option<(String, usize)> {
         let found = self.clients.iter().find(|client| client.table == ClientTable::Producers && client.keys == keys);
         found.map(|client| (client.id.clone(), client.number))
@@ -248,8 +248,8 @@ impl SessionScript {
         }
     }
 
-    /// Removes the entries at or after `at` because they could not be executed. `size` is the script's size before the entries were
-    /// added.
+    /// Removes the entries at or after `at` because they could not be executed. `size` is the size of the scenario text before the
+    /// entries were added.
     pub(super) fn remove_from(&mut self, at: Instant, size: usize) {
         self.size = size;
         self.admin_commands.retain(|(when, _)| *when < at);
@@ -274,7 +274,7 @@ impl SessionScript {
         self.text(duration, Instant::ZERO)
     }
 
-    /// Returns scenario text that declares all names but includes only the commands at or after `from`.
+    /// Returns scenario text that declares all clients and topics but includes only the commands at or after `from`.
     pub(super) fn since(&self, from: Instant, duration: Duration) -> String {
         self.text(duration, from)
     }
@@ -288,7 +288,7 @@ impl SessionScript {
             time(duration)
         );
         text += &self.cluster.clocks(std::iter::once("admin").chain(self.clients.iter().map(|client| client.id.as_str())));
-        // Include the cluster's own faults only in text that starts at time zero, so that each fault is scheduled once.
+        // Include the faults from the cluster definition only if `from` is zero, so that each fault is scheduled only once.
         if from == Instant::ZERO {
             text += &self.cluster.faults;
         }

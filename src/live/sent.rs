@@ -53,7 +53,7 @@ impl Live {
             if let Fact::Client(fact) = &event.fact
                 && event.process == process
             {
-                // Keep the first result, because more events from the same input may follow.
+                // Keep the first result, because the simulator input that is being processed may produce more events.
                 sent = sent.or_else(|| outcome(fact, &mut mine));
             }
             sent.is_some()
@@ -88,7 +88,7 @@ impl Live {
         self.run_for(COMMAND_TIMEOUT, |event| {
             if event.process == process {
                 let found = match &event.fact {
-                    // `begin` returns immediately, and emits a separate return event only if it fails.
+                    // The `begin` call returns immediately, and emits a separate event for its result only if it fails.
                     Fact::Client(ClientFact::TransactionCalled { call: TransactionCall::Begin, .. })
                         if call == TransactionCall::Begin =>
                     {
@@ -110,7 +110,8 @@ impl Live {
     }
 }
 
-/// Returns the result of a send if `fact` reports it. `first` tracks the first send that was invoked after the command.
+/// Returns the result of a send if the event `fact` reports that result. `first` tracks the first send that was invoked after the
+/// command.
 fn outcome(fact: &ClientFact, first: &mut Option<SendId>) -> Option<Sent> {
     match fact {
         ClientFact::SendInvoked { send, .. } => {
@@ -123,7 +124,7 @@ fn outcome(fact: &ClientFact, first: &mut Option<SendId>) -> Option<Sent> {
         }
         ClientFact::SendUnknown { send, code, .. } if *first == Some(*send) => Some(Sent::Unknown(*code)),
         ClientFact::SendFailed { send, code, .. } if *first == Some(*send) => Some(Sent::Refused(*code)),
-        // If the topic's partitions are unknown, the producer rejects the record before the send is invoked.
+        // If the topic's partitions are unknown, the producer rejects the record before it emits the event that starts the send.
         ClientFact::SendRefused { code, .. } if first.is_none() => Some(Sent::Refused(*code)),
         _ => None,
     }

@@ -2,7 +2,7 @@
 //! the session.
 //!
 //! The body of the file (see [`sealed`](crate::trace::sealed)) is a list of [`SessionPart`]s. The simulator's inputs appear in
-//! order, followed by the check values of the events that they caused. A final part marks the end of the session.
+//! order, followed by the hashes of the events that those inputs caused. A final part marks the end of the session.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -31,7 +31,7 @@ const WRITTEN_AT_ONCE: usize = 1 << 16;
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum SessionPart {
     Input(WorldInput),
-    /// The [`check_value`]s of the next events.
+    /// The hashes of the next events, as computed by [`check_value`].
     Checks(Vec<u32>),
     /// The final scenario text, which includes the names of all clients.
     End {
@@ -88,7 +88,7 @@ pub(super) struct SessionWriter {
     file: SealedFile,
     /// The encoded inputs that have not been written yet.
     inputs: Vec<u8>,
-    /// The check values of the events caused by the unwritten inputs.
+    /// The hashes of the events caused by the unwritten inputs.
     checks: Vec<u32>,
     /// Scratch buffers for encoding an event and for collecting inputs.
     event: Vec<u8>,
@@ -123,7 +123,8 @@ impl SessionWriter {
 
     /// Collects the simulator's new inputs. All events caused by those inputs must already have been observed.
     pub(super) fn take(&mut self, world: &mut World) {
-        // A single pending input is a count of processed entries, which the simulator may still increment.
+        // If only one input is pending, that input counts the processed queue entries. Leave it pending, because the simulator may
+        // still increment the count.
         if world.input_count() > 1 {
             self.encode(world);
         }
@@ -137,8 +138,8 @@ impl SessionWriter {
         self.taken.drain(..).for_each(|input| SessionPart::Input(input).put(&mut self.inputs));
     }
 
-    /// Writes the buffered inputs together with their check values, or writes nothing, so that the file can always be replayed to
-    /// its end.
+    /// Writes the buffered inputs together with the hashes of their events. Either both are written or neither is, so the file can
+    /// always be replayed to its end.
     fn write(&mut self, world: &mut World) {
         self.encode(world);
         SessionPart::Checks(std::mem::take(&mut self.checks)).put(&mut self.inputs);

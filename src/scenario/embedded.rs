@@ -8,21 +8,21 @@ use crate::scenario::parts::model::Scenario;
 // The build script generates these lists from the subdirectories of `scenarios`.
 include!(concat!(env!("OUT_DIR"), "/stories.rs"));
 
-/// Returns the name and the text of each built-in scenario, excluding the museum.
+/// Returns the name and the text of each built-in scenario, excluding `scenarios/museum` and `scenarios/found`.
 pub fn stories() -> impl Iterator<Item = (&'static str, &'static str)> {
     [LESSONS, USE_CASES, CHAOS].into_iter().flatten().copied()
 }
 
 /// Looks up a built-in scenario and returns its full name and its text.
 ///
-/// A lesson can be named as `06-lost-ack`, `lost-ack`, `06` or `6`, and a museum exhibit also by its number, such as `r1`. A bug
-/// found in Apache Kafka can be named as `found/sixth-first` or `sixth-first`.
+/// A lesson can be named as `06-lost-ack`, `lost-ack`, `06` or `6`. A museum scenario can also be named by its number, such as
+/// `r1`. A scenario for a bug found in Apache Kafka can be named as `found/sixth-first` or `sixth-first`.
 #[must_use]
 pub fn embedded(name: &str) -> Option<(&'static str, &'static str)> {
     if name.contains('/') {
         return BOOK.iter().chain(FOUND).copied().find(|(full, _)| *full == name.trim_end_matches(".toml"));
     }
-    // A full name consists of a number, `-` and the bare name, so removing the bare name leaves the number.
+    // A full name such as `06-lost-ack` consists of a number and a short name, so removing the short name leaves the number.
     let is_number = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_digit());
     let of_chapter = if is_number { format!("{name:0>2}-") } else { format!("{name}-") };
     let is_meant = |full: &str| full == name || bare(full) == name || full.strip_suffix(bare(full)) == Some(&of_chapter);
@@ -50,7 +50,7 @@ impl Scenario {
         embedded(name).map(|(full, text)| Self::read(text, &format!("{full}.toml")))
     }
 
-    /// Parses the scenario of a recorded run. A trace does not contain the guide, but the guide of a built-in scenario is restored.
+    /// Parses the scenario of a recorded run. A trace omits the lesson guide, so the guide is restored if the scenario is built in.
     ///
     /// Returns an error if the scenario is invalid.
     pub fn of_run(run: &RunFacts) -> Result<Self, ScenarioError> {

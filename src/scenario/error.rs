@@ -50,10 +50,10 @@ impl std::error::Error for ScenarioError {}
 
 pub(super) type Read<T> = Result<T, ScenarioError>;
 
-/// A text that is being parsed.
+/// The source text that is being parsed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SourceText<'a> {
-    /// The name of the text in error messages.
+    /// The file or option name that identifies the source text in error messages.
     pub file: &'a str,
     /// The text that the user wrote.
     pub text: &'a str,

@@ -6,10 +6,10 @@
 //!
 //! | module | content |
 //! |---|---|
-//! | `format` | Defines every key and the shape of its value. The parser rejects other keys, and [`schema`] generates the JSON Schema. |
+//! | `format` | Defines every key and the type of its value. The parser rejects other keys, and [`schema`] generates the JSON Schema. |
 //! | `reader` | Parses the tables in order, with one file per table. `scope` holds the names that the tables can refer to. |
 //! | `parts` | Contains the parsed data types, and derives the guarantees that the checks enforce. |
-//! | `changes` | Applies `--set`, `--fault`, `--choose` and the settings of alternatives. |
+//! | `changes` | Applies `--set`, `--fault`, `--choose` and the settings in `[[rules]]`. |
 //! | `code` | Contains the builder. |
 //!
 //! Clients always use the same Kafka release as the cluster. Mixed releases are not modeled.

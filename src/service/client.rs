@@ -24,7 +24,7 @@ thread_local! {
     static HERE: RefCell<Option<Here>> = const { RefCell::new(None) };
 }
 
-/// Identifies a running service incarnation and its host.
+/// Identifies the running incarnation of a service and the `Host` that runs it.
 #[derive(Clone)]
 pub(super) struct Here {
     host: Rc<Host>,
@@ -60,7 +60,7 @@ pub(super) fn log(line: String) {
     }
 }
 
-/// A service's pending calls. A call is pending until the service has taken its reply.
+/// A service's pending Kafka client calls. A call is pending until the service has retrieved the reply.
 #[derive(Debug, Default)]
 pub(super) struct Calls {
     last: u32,
@@ -181,7 +181,8 @@ pub fn wall_clock() -> Option<Timestamp> {
     here.host.with_world(|world, process| world.clocks(process).1, here.service)
 }
 
-/// A future for the reply to a call. The future never completes if the client belongs to an earlier incarnation.
+/// A future that resolves to the reply to a Kafka client call. The future never completes if the service has restarted since the
+/// client was created.
 #[derive(Debug)]
 #[must_use = "the call is still sent, but its reply is discarded"]
 pub struct Reply {

@@ -1,10 +1,10 @@
 //! Runs a service's `spawn_blocking` closures deterministically.
 //!
 //! The closures run in order on a single thread, and only while the runtime is waiting for them. As a result, all closures finish
-//! before simulated time advances, and the tasks that they wake always run in the same order.
+//! before simulated time advances, and the tasks that the closures wake always run in the same order.
 //!
-//! Invariant: while async tasks are running, the blocking thread waits at a *gate*, which is a closure that blocks until the
-//! runtime opens it.
+//! Invariant: while async tasks are running, the blocking thread waits at a *gate*. A gate is a numbered barrier closure that
+//! blocks until the runtime opens it.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
@@ -18,9 +18,9 @@ struct Gates {
 
 #[derive(Debug, Default)]
 struct GateState {
-    /// The latest gate that the blocking thread has reached.
+    /// The number of the latest barrier that the blocking thread has reached.
     reached: u64,
-    /// The highest open gate. All earlier gates are open too.
+    /// The number of the latest open barrier. All earlier barriers are open too.
     open: u64,
 }
 
@@ -52,12 +52,12 @@ impl Gates {
 #[derive(Debug, Default)]
 pub(super) struct Closures {
     gates: Arc<Gates>,
-    /// The gate at which the blocking thread is waiting.
+    /// The number of the barrier at which the blocking thread is waiting.
     gate: u64,
 }
 
 impl Closures {
-    /// Queues the first gate. The runtime must have exactly one blocking thread.
+    /// Queues the first barrier closure on the blocking thread. The runtime must have exactly one blocking thread.
     pub(super) fn begin(runtime: &Runtime) -> Self {
         let mut closures = Self::default();
         closures.add_gate(runtime);

@@ -28,7 +28,8 @@ const BEGIN_BY: Instant = Instant(10_000_000);
 const BATCH: usize = 1_024;
 /// The maximum number of event batches queued for the caller.
 const BATCHES: usize = 16;
-/// The number of consecutive watchdog checks, one per second, after which a service that has not yielded counts as stuck.
+/// The number of consecutive watchdog checks after which a service that has not yielded counts as stuck. The watchdog checks once
+/// per second.
 const PATIENCE: usize = 10;
 const LOOK_EVERY: std::time::Duration = std::time::Duration::from_secs(1);
 
@@ -57,13 +58,13 @@ struct Slot {
     pub(super) calls: Mutex<Calls>,
 }
 
-/// The shared state of a run with services. Kafka clients find the host through a thread-local variable in the `client` module.
+/// The shared state of a run with services. Kafka clients access this state through a thread-local variable in the `client` module.
 pub(super) struct Host {
     world: Mutex<World>,
     slots: Vec<Slot>,
     events: Mutex<EventSender>,
     ended: Mutex<Vec<Ended>>,
-    /// The progress that the caller's watchdog monitors.
+    /// The progress information that the watchdog on the calling thread monitors.
     running: Arc<Mutex<Running>>,
     bootstrap_servers: String,
     /// The topics that must exist before services start. The list is cleared when the services start.
@@ -78,7 +79,8 @@ struct Running {
     name: Option<String>,
     /// A counter that increases whenever service code starts or stops running.
     number: u64,
-    /// The number of `spawn_blocking` closures that are running in sequence. Each closure gets the same time limit as a task.
+    /// The number of `spawn_blocking` closures in the batch that is currently running. The watchdog gives each closure the same
+    /// time limit as an async task.
     closures: usize,
 }
 
@@ -110,8 +112,8 @@ impl EventSender {
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // A panicking service may poison a lock. The guarded data is still consistent, because service code never runs under these
-    // locks.
+    // A panicking service may poison a lock. The guarded data is still consistent, because service code never runs while these
+    // locks are held.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -121,7 +123,7 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, services: &[Service
     let running = Arc::<Mutex<Running>>::default();
     let (scenario, options, services, watched) = (scenario.clone(), options.clone(), services.to_vec(), Arc::clone(&running));
     let (result, results) = sync_channel(1);
-    // The thread is not scoped, because a stuck service blocks it forever.
+    // Do not use a scoped thread, because a stuck service would block the thread forever and it could never be joined.
     #[allow(clippy::disallowed_methods, reason = "this host runs each simulation on a dedicated thread")]
     let thread = std::thread::spawn(move || {
         let ran = in_simulated_time(options.seed, move || Host::run(&scenario, &options, services, channel, watched));
@@ -375,7 +377,7 @@ impl Host {
         self.slots.get(service).map(|slot| locked(&slot.calls))
     }
 
-    /// Runs the simulation until a reply arrives, without running any other service task. This models a blocking call on a
+    /// Runs the simulation until a reply arrives, without running any other service task. This behavior models a blocking call on a
     /// single-threaded runtime.
     ///
     /// Returns `Ok(None)` if `timeout` expires, and an error if the process crashes or the run ends.

@@ -65,7 +65,7 @@ pub(super) struct Life {
     pub(super) incarnation: Incarnation,
     runtime: Arc<Runtime>,
     idle: Arc<Idle>,
-    /// The blocking thread's controller, or `None` while the service is running.
+    /// The handle that controls the blocking thread, or `None` while the service is running.
     #[cfg(tokio_unstable)]
     closures: Option<Closures>,
     /// The service's main future, or `None` while the future is running and after it has finished.
@@ -78,7 +78,7 @@ pub(super) struct Life {
     pub(super) has_news: bool,
 }
 
-/// The parts of an incarnation that are needed to run it on this thread.
+/// The state that is needed to run a service incarnation on the current thread.
 pub(super) struct Runnable {
     pub(super) program: Option<Program>,
     #[cfg(tokio_unstable)]
@@ -147,7 +147,7 @@ impl Life {
         }
     }
 
-    /// Takes the service's future back after it has run.
+    /// Moves the service's future out of the [`Runnable`] and stores it again after the service has run.
     pub(super) fn keep(&mut self, ran: Runnable) {
         self.program = ran.program;
         #[cfg(tokio_unstable)]
@@ -156,7 +156,7 @@ impl Life {
         }
     }
 
-    /// Drops all tasks. The `client` module ignores any calls that their destructors make.
+    /// Drops all of the service's tasks. The `client` module ignores any Kafka client calls that the tasks' destructors make.
     pub(super) fn end(self) {
         {
             let _entered = self.runtime.enter();
@@ -170,8 +170,8 @@ impl Life {
 }
 
 impl Runnable {
-    /// Runs the service until no task can make progress. If the service function finishes, returns how it ended. Before each batch
-    /// of `spawn_blocking` closures, `before_closures` is called with the size of the batch.
+    /// Runs the service until no task can make progress. If the service function finishes, returns its result. Before each batch of
+    /// `spawn_blocking` closures, `before_closures` is called with the size of the batch.
     pub(super) fn run(&mut self, before_closures: impl Fn(usize)) -> Option<ProgramEnd> {
         let mut end = None;
         let (runtime, idle) = (Arc::clone(&self.runtime), Arc::clone(&self.idle));
@@ -217,8 +217,8 @@ impl Runnable {
     }
 }
 
-/// Advances tokio's clock from inside a blocking call. The first poll of `advance` moves the clock, so the future does not need to
-/// complete.
+/// Advances tokio's clock from inside a blocking call. The future that tokio's `advance` returns moves the clock when it is first
+/// polled, so the future does not need to complete.
 pub(super) fn move_clock(passed: Duration) {
     let advance = pin!(tokio::time::advance(std::time::Duration::from_micros(passed.0)));
     let _ = advance.poll(&mut Context::from_waker(Waker::noop()));

@@ -15,7 +15,8 @@ struct Lines;
 
 /// Calls `run` and records its log output as events.
 pub(super) fn captured<T>(run: impl FnOnce() -> T) -> T {
-    // The `log` crate has a single global logger. If the program has already installed a logger, `log` output goes there instead.
+    // The `log` crate has a single global logger. If the program has already installed its own logger, that logger receives the
+    // output instead.
     if log::set_logger(&Lines).is_ok() {
         log::set_max_level(log::LevelFilter::Info);
     }

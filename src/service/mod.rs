@@ -4,8 +4,8 @@
 //! checks its records in the same way as `tribunal test`. The function creates its Kafka clients with the `tribunal-rdkafka` crate,
 //! which has the same API as `rdkafka` and is built on the [`client`] module.
 //!
-//! Each service has a separate tokio runtime whose clock follows simulated time. Crashing the service's process drops all of its
-//! tasks, restarting the process calls the function again, and pausing the process suspends the service.
+//! Each service has a separate tokio runtime whose clock follows simulated time. If the service's process crashes, all of its tasks
+//! are dropped. When the process restarts, the service function is called again. Pausing the process suspends the service.
 //!
 //! # Determinism
 //!
@@ -56,7 +56,7 @@ impl Env {
         &self.name
     }
 
-    /// Returns the incarnation of the service: 1 after the first start, 2 after the first restart, and so on.
+    /// Returns the service's incarnation number, which is 1 after the first start and increases by 1 with each restart.
     #[must_use]
     pub fn incarnation(&self) -> u32 {
         self.life

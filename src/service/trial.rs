@@ -25,9 +25,10 @@ use crate::trial::batch::{Batch, Failure, FailureKind, check_failure, has_own_ca
 use crate::trial::explore::{Plan, explore};
 use crate::trial::{Outcome, failures, judge, miscounts, output_folder};
 
-/// The default time that services get to finish after the scenario ends. [`ServiceTrial::settling`] overrides this value.
+/// The default time that services are given to finish their work after the scenario ends. [`ServiceTrial::settling`] overrides this
+/// value.
 const SETTLING: Duration = Duration::from_secs(10);
-/// The maximum number of failing runs in a batch for which traces are written.
+/// The maximum number of trace files to write for the failing runs of a batch.
 const TRACES_MAX: usize = 3;
 /// The check name that is reported when a service itself fails.
 const SERVICE: &str = "service";
@@ -89,10 +90,10 @@ impl ServiceTrial {
         self
     }
 
-    /// Allows a result that would otherwise fail the test, like `tribunal test --allow`.
+    /// Allows a result that would otherwise fail the test, in the same way as `tribunal test --allow`.
     ///
-    /// The valid results are `lost`, `duplicates`, `reordered`, `scattered`, `unread`, `open` and `reprocessed`. Allowing
-    /// `reprocessed` lets an input record of [`ServiceTrial::each`] have several output records.
+    /// The valid results are `lost`, `duplicates`, `reordered`, `scattered`, `unread`, `open` and `reprocessed`. If `reprocessed`
+    /// is allowed, [`ServiceTrial::each`] accepts several output records for one input record.
     ///
     /// # Panics
     ///
@@ -162,7 +163,7 @@ impl ServiceTrial {
     }
 
     /// Tests the services for determinism by running every seed twice. Each failure identifies the first event that differs between
-    /// the two runs, which is where a service used an input that the simulator does not control.
+    /// the two runs. That event shows where a service used an input that the simulator does not control.
     #[must_use]
     pub fn verify(&self, scenario: &Scenario, seeds: Range<u64>) -> Vec<Failure> {
         let scenario = self.prepared(scenario);
@@ -188,7 +189,8 @@ impl ServiceTrial {
         Some(Failure { seed, check: "repeatable", detail })
     }
 
-    /// Returns a copy of the scenario that includes every service and is extended by the settling time.
+    /// Returns a copy of the scenario that includes every service. The copy runs longer than the original, by the time set with
+    /// [`ServiceTrial::settling`].
     fn prepared(&self, scenario: &Scenario) -> Scenario {
         static ONCE: Once = Once::new();
         ONCE.call_once(|| missing_flags().into_iter().for_each(|flags| eprintln!("tribunal: {flags}")));
@@ -345,7 +347,8 @@ impl ServiceTrial {
     }
 }
 
-/// Calls `one` for every seed and combines the outcomes. `own` is the name of the custom check, if `one` runs a custom check.
+/// Calls the closure `one` for every seed and combines the outcomes. If the closure runs a custom check, `own` is the name of that
+/// check.
 fn gather(seeds: Range<u64>, own: Option<&'static str>, one: &(dyn Fn(u64) -> ServiceOutcome + Sync)) -> Batch {
     let mut batch = Batch::default();
     let (mut has_tested, mut has_own_cases) = (false, false);

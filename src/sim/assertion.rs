@@ -28,7 +28,7 @@ pub(crate) fn guarded(step: impl FnOnce()) -> Result<(), String> {
             }
         }));
     });
-    // Guards can nest, because a replay is guarded as a whole and each of its steps is guarded too.
+    // Calls to `guarded` can nest, because a replay catches panics both around the whole session and around each step.
     let outer = IS_GUARDED.replace(true);
     let outcome = catch_unwind(AssertUnwindSafe(step));
     IS_GUARDED.set(outer);

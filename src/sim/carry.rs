@@ -1,7 +1,8 @@
 //! Message delivery, from the sender's outbox through any link faults to the receiver.
 //!
-//! A message can be lost on departure, because of a network partition or packet loss, or on arrival, because of a network
-//! partition. TCP then retransmits the message (see `retransmission`). A message is dropped permanently when its receiver is gone.
+//! A network partition or packet loss can lose a message when it is sent. A network partition can also lose a message when it
+//! arrives. In both cases, TCP retransmits the message (see `retransmission`). A message is dropped permanently when its receiver
+//! is gone.
 //!
 //! Invariant: every sent message is eventually either delivered or dropped, and an event records the outcome.
 
@@ -19,9 +20,9 @@ use crate::protocol::Request;
 use crate::scenario::MessageSpec;
 use crate::time::{Duration, Instant, Trail};
 
-/// The subject ID for random choices about connection resets. The value does not collide with any API key.
+/// The `Subject` ID that identifies random choices about connection resets. This ID does not collide with any Kafka API key.
 const RESET: u64 = 1_000;
-/// The offset added to a message's subject ID for random choices about its duplicate.
+/// The constant that is added to a message's `Subject` ID to identify random choices about a duplicate of the message.
 const COPY: u64 = 1 << 32;
 /// The maximum extra delay of a duplicate request, which equals `request.timeout.ms` in the `fast` profile.
 const LATE_COPY_MAX: Duration = Duration::from_secs(3);
@@ -32,7 +33,7 @@ pub(super) fn wants_answer(request: &Request) -> bool {
 }
 
 impl Body {
-    /// Returns the subject that identifies random choices about this message.
+    /// Returns the [`Subject`] that identifies the random choices made for this message.
     pub(super) fn subject(&self, from: ProcessId, to: ProcessId) -> Subject {
         match self {
             Self::Request(_, request) => Subject::message(from, to, request.api() as u8, false),
@@ -64,7 +65,7 @@ impl Body {
 }
 
 impl World {
-    /// Applies the effects of a turn by sending its messages and closing its connections.
+    /// Sends the messages and closes the connections that a process requested while handling an input.
     pub(super) fn apply_effects(&mut self, from: ProcessIndex, mut effects: Vec<Effect>) {
         for effect in effects.drain(..) {
             match effect {
@@ -88,15 +89,16 @@ impl World {
         self.emit(self.id(from), Trail { cause: sent, origin }, fact);
     }
 
-    /// Sends a message after applying any response faults. This path is used while response faults are active and for responses
-    /// created outside a turn.
+    /// Sends a message after applying any response faults. This method is used while response faults are active, and for responses
+    /// that are not produced by a state machine step.
     pub(super) fn send_with_answer_faults(&mut self, from: ProcessIndex, outgoing: Outgoing) {
         if let Some(unharmed) = self.harm_answer(from, outgoing) {
             self.send(from, unharmed);
         }
     }
 
-    // This function is on the hot path, because every message in a run passes through it from a single loop.
+    // This function is on the hot path, because every message in a run passes through it. A single loop makes those calls, so the
+    // function is inlined.
     #[inline(always)]
     fn send(&mut self, from: ProcessIndex, outgoing: Outgoing) {
         let Outgoing { sent, origin, to: receiver, payload } = outgoing;
@@ -125,7 +127,7 @@ impl World {
                 } else {
                     self.drop_message(&flight, DropReason::Closed, None);
                 }
-                // Queue the next requests after the existing inputs, which the server has already read.
+                // Queue the connection's next requests behind the inputs that the server has already read.
                 let next = self.network.next_requests(connection);
                 self.slots[from].inbox.extend(next.into_iter().map(PendingInput::Message));
             }
@@ -198,9 +200,9 @@ impl World {
 
     /// Puts a message on the network and applies any link faults.
     pub(super) fn launch(&mut self, flight: Flight) {
-        // Choose the latency first, even if the message will be lost. That choice assigns the message's sequence number on its
-        // link, which the loss, delay and duplication choices reuse. As a result, a fault does not change the random choices for
-        // later messages.
+        // Choose the latency first, even if the message will be lost. Choosing the latency assigns the message a sequence number on
+        // its link, and the random choices for loss, delay and duplication reuse that number. As a result, a fault does not change
+        // the random choices for later messages.
         let subject = flight.body.subject(self.id(flight.from), self.id(flight.to));
         let law = self.setup.latency(flight.from, flight.to);
         let (latency, nth) = self.choices.choose_counted(ChoiceKind::Latency, subject, law);
@@ -208,7 +210,7 @@ impl World {
         let Some(flight) = self.wait_for_connection(Arc::new(flight)) else { return };
         let cut = self.network.faults.cut(flight.from, flight.to);
         let faults = self.network.faults.for_message(flight.from, flight.to, flight.body.kind());
-        // Make the loss choice even without a fault, because a pinned choice can drop any message.
+        // Evaluate the random choice for message loss even if no fault is active, because a pinned choice can drop any message.
         let loss = Odds::Chance { ppm: faults.loss.map_or(0, |(_, ppm)| ppm) };
         let is_lost = cut.is_none() && self.choices.choose_nth(ChoiceKind::Loss, subject, nth, loss) == 1;
         if self.is_held_up(&flight) {
@@ -248,8 +250,8 @@ impl World {
             // One in four duplicates is stuck in a queue and can arrive up to a full request timeout late.
             let wait = Odds::Range { low: 0, high: LATE_COPY_MAX.0, quiet: 0 };
             let wait = self.choices.choose_nth(ChoiceKind::Latency, subject.about(subject.what + 2 * COPY), nth, wait);
-            // As in real Kafka, a late offset commit would rewind the consumer group. Without per-transaction epochs, a late
-            // transaction marker would also end the next transaction.
+            // As in real Kafka, a late offset commit would rewind the consumer group. If transactions do not have separate producer
+            // epochs, a late transaction marker would also end the next transaction.
             let may_wait = self.setup.has_transaction_epochs && !matches!(flight.body, Body::Request(_, Request::OffsetCommit(_)));
             let later = if wait.is_multiple_of(4) && may_wait { later + wait } else { later };
             self.repeat(&flight, travel_time.plus(Duration(later)), faults.duplicate.map(|(fault, _)| fault));
@@ -298,9 +300,10 @@ impl World {
         self.enqueue(Arc::new(Flight { connection, sequence, ..flight.clone() }), travel_time);
     }
 
-    /// Handles a message's arrival at its destination. Returns the turn that processes the message if the receiver is idle.
+    /// Handles a message's arrival at its destination. If the receiver is idle, returns the [`Turn`] in which it processes the
+    /// message.
     pub(super) fn arrive(&mut self, flight: Arc<Flight>) -> Option<Turn> {
-        // Copy the connection, because `landed` removes a closed connection when its last message arrives.
+        // Copy the connection state first, because the `landed` method removes a closed connection when its last message arrives.
         let connection = *self.network.get(flight.connection)?;
         if self.is_ahead(&flight) {
             let is_cut = self.network.faults.cut(flight.from, flight.to).is_some();
@@ -360,8 +363,8 @@ impl World {
         None
     }
 
-    /// Converts a delivered message into a state machine input and its causes. Returns `None` if the client closed the connection
-    /// while the message was waiting, or if a response fault rejects the request.
+    /// Converts a delivered message into a state machine input, along with the events that caused the input. Returns `None` if the
+    /// client closed the connection while the message was waiting, or if a response fault rejects the request.
     pub(super) fn receive(&mut self, flight: Arc<Flight>) -> Option<(Input, Trail)> {
         let receiver = self.id(flight.to);
         let from = self.id(flight.from);

@@ -14,7 +14,7 @@ const MILLION: i128 = 1_000_000;
 /// The clocks of one process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Clock {
-    /// The true time at which `mono` and `wall_us` were recorded.
+    /// The global simulated time at which `mono` and `wall_us` were recorded.
     anchor: Instant,
     mono: Instant,
     /// The wall clock reading, in microseconds since 2026-01-01T00:00Z.
@@ -23,8 +23,8 @@ pub struct Clock {
 }
 
 impl Clock {
-    /// Creates the clocks for the start of a run. The wall clock is `offset_us` microseconds ahead of true time, and both clocks
-    /// run fast by `drift_ppm` parts per million.
+    /// Creates the clocks for the start of a run. The wall clock is `offset_us` microseconds ahead of global simulated time. The
+    /// monotonic clock and the wall clock both run fast by `drift_ppm` parts per million.
     ///
     /// # Panics
     ///
@@ -35,33 +35,34 @@ impl Clock {
         Self { anchor: Instant::ZERO, mono: Instant::ZERO, wall_us: offset_us, drift_ppm }
     }
 
-    /// Returns the monotonic clock reading at the true time `now`.
+    /// Returns the monotonic clock reading at the global simulated time `now`.
     #[must_use]
     pub fn mono(&self, now: Instant) -> Instant {
         Instant(self.mono.0 + self.local_span(now))
     }
 
-    /// Returns the wall clock reading at the true time `now`, in whole milliseconds.
+    /// Returns the wall clock reading at the global simulated time `now`, in whole milliseconds.
     #[must_use]
     pub fn wall(&self, now: Instant) -> Timestamp {
         // A slow clock can show a time before the start of the run, so negative values must also round down.
         Timestamp(Timestamp::RUN_START.0 + self.wall_us_at(now).div_euclid(1_000))
     }
 
-    /// Returns the offset of the wall clock from true time, in microseconds. A positive offset means that the clock is ahead.
+    /// Returns the offset of the wall clock from global simulated time, in microseconds. A positive offset means that the clock is
+    /// ahead.
     #[must_use]
     pub fn offset_us(&self, now: Instant) -> i64 {
         self.wall_us_at(now) - i64::try_from(now.0).expect("runs are shorter than 292,000 years")
     }
 
-    /// Returns the drift of both clocks in parts per million. A positive drift means that the clocks run fast.
+    /// Returns the drift of the monotonic and wall clocks, in parts per million. A positive drift means that the clocks run fast.
     #[must_use]
     pub fn drift_ppm(&self) -> i32 {
         self.drift_ppm
     }
 
-    /// Returns the earliest true time at which the monotonic clock reads at least `local`. The result is never earlier than the
-    /// clock's last adjustment.
+    /// Returns the earliest global simulated time at which the monotonic clock reads at least `local`. The result is never earlier
+    /// than the clock's last adjustment.
     #[must_use]
     pub fn true_time(&self, local: Instant) -> Instant {
         let span = local.0.saturating_sub(self.mono.0);
@@ -82,7 +83,7 @@ impl Clock {
         self.mono = Instant::ZERO;
     }
 
-    /// Changes the drift of both clocks, starting at `now`.
+    /// Changes the drift of the monotonic and wall clocks, starting at `now`.
     pub fn drift(&mut self, now: Instant, drift_ppm: i32) {
         assert!(drift_ppm > -1_000_000, "clock drift must exceed -1,000,000 ppm, or no deadline would ever expire");
         // Account for the elapsed time at the old rate before changing the rate.

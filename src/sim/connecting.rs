@@ -37,7 +37,7 @@ const QUESTIONS: [Duration; 12] = [
     Duration::from_millis(69_000),
     Duration::from_millis(134_700),
 ];
-/// The subject ID for random choices about connection setup. The value does not collide with any API key.
+/// The `Subject` ID that identifies random choices about connection setup. This ID does not collide with any Kafka API key.
 const CONNECTING: u64 = 2_000;
 
 /// A connection that is still being established.
@@ -62,7 +62,7 @@ impl Attempt {
     }
 }
 
-/// The number of consecutive connection setup timeouts for each combination of client, server and purpose.
+/// The number of consecutive connection setup timeouts for each combination of client, server and connection `Purpose`.
 pub(super) type SetupFailures = tribunal_model::sorted::SortedMap<(ProcessIndex, ProcessIndex, Purpose), u32>;
 
 impl World {

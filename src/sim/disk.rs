@@ -8,8 +8,8 @@
 //! falsely reports success can break this invariant.
 //!
 //! Random choices determine what happens to unsynced state in a power failure. A file keeps an arbitrary prefix of its unsynced
-//! bytes, so a batch can be torn even within a sector, and one sector of that prefix may be missing. A directory keeps a prefix of
-//! its unsynced operations, because file systems journal those operations in order.
+//! bytes, so a record batch can be torn even within a sector. One sector of the surviving prefix may also be lost. A directory
+//! keeps a prefix of its unsynced operations, because file systems journal those operations in order.
 //!
 //! | file | content |
 //! |---|---|
@@ -64,7 +64,7 @@ pub struct SimDisk {
     wall: Timestamp,
 }
 
-/// The number of disk calls made in one turn, grouped by latency class.
+/// The number of disk calls that a process made while handling one input, grouped by latency class.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Calls {
     /// The number of appends, truncations, renames and deletions.
@@ -125,7 +125,7 @@ impl SimDisk {
         self.faults.remove(id);
     }
 
-    /// Returns whether a fault has affected any disk calls that have not yet been reported.
+    /// Returns whether any disk call that a fault affected is still waiting to be reported.
     #[must_use]
     pub fn has_faulted(&self) -> bool {
         self.faults.has_struck()
@@ -163,8 +163,8 @@ impl SimDisk {
     fn make_folder(&mut self, folder: Folder) -> &mut Entries {
         let unsynced = &mut self.unsynced;
         let entries = self.folders.entry(folder).or_insert_with(|| {
-            // Only a partition directory counts as a new entry. Log directories exist from the start, and the directories of
-            // deleted partitions are created by renaming.
+            // Only creating a partition directory counts as a directory operation. Log directories exist from the start, and the
+            // directory of a deleted partition is created by a rename.
             if let Folder::Log(..) = folder {
                 unsynced.push(FolderOperation::Made(folder));
             }
@@ -246,7 +246,7 @@ impl Disk for SimDisk {
 
     fn rename(&mut self, from: FilePath, to: FilePath) -> Result<(), StorageError> {
         assert!(from.folder == to.folder, "a file can only be renamed within its directory");
-        // Match rules against the new name, because a rule for a file must also apply when a rename replaces that file.
+        // Match fault rules against the new file name, because a rule for a file must also apply when a rename replaces that file.
         self.fail_change(to)?;
         let missing = || StorageError::NoSuchFile(from.to_string());
         let entries = Arc::make_mut(self.folders.get_mut(&from.folder).ok_or_else(missing)?);
@@ -260,7 +260,8 @@ impl Disk for SimDisk {
 
     fn rename_folder(&mut self, from: Folder, to: Folder) -> Result<(), StorageError> {
         assert!(from.directory() == to.directory(), "a directory can only be renamed within its log directory");
-        // Rules match on file paths, so use a name that no real file has. Rules for individual files then do not apply.
+        // Fault rules match on file paths, so use a file name that no real file has. Rules that target individual files then cannot
+        // match this directory operation.
         self.fail_change(from.file(FileName::Temporary(u8::MAX)))?;
         let Some(entries) = self.folders.remove(&from) else { return Ok(()) };
         let replaced = self.folders.insert(to, entries);

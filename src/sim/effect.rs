@@ -33,7 +33,7 @@ pub struct Impact {
     pub refused: u64,
     /// The number of commands sent to the admin client.
     pub orders: u64,
-    /// The number of turns that ran with a clock skewed by this fault.
+    /// The number of inputs that processes handled while this fault skewed their clocks.
     pub readings_skewed: u64,
     /// The total time that the affected processes were down or paused.
     pub stopped: Duration,

@@ -1,4 +1,4 @@
-//! Buffers the events of a run until the host collects them, and recycles the buffers that turns use.
+//! Buffers the events of a run until the host collects them, and recycles the buffers that state machine steps use.
 
 use std::panic::Location;
 
@@ -12,7 +12,7 @@ use crate::time::{Instant, Trail};
 pub(super) struct EventLog {
     events: Vec<LocatedEvent>,
     next_step: Step,
-    /// Empty buffers recycled from earlier turns, so that most turns need no allocation.
+    /// Empty buffers recycled from earlier state machine steps, so that most steps need no allocation.
     spare_events: Vec<LocatedEvent>,
     spare_effects: Vec<Vec<Effect>>,
 }
@@ -35,21 +35,22 @@ impl EventLog {
         step
     }
 
-    /// Returns an empty outbox for the next turn. The outbox numbers its events starting at the next step.
+    /// Returns an empty outbox for the next [`Turn`](super::world::Turn). The outbox continues the numbering of the events so far.
     #[inline]
     pub(super) fn outbox(&mut self, last_effect: Option<u32>, connecting: Vec<(ProcessId, Purpose)>) -> Outbox {
         let (events, effects) = (std::mem::take(&mut self.spare_events), self.spare_effects.pop().unwrap_or_default());
         Outbox { events, effects, next_step: self.next_step, effect_count: 0, last_effect, is_dead: false, connecting, peer: None }
     }
 
-    /// Appends the events of a turn. `next_step` is the step number after the turn's last event.
+    /// Appends the events that a process emitted while handling one input. `next_step` is the step number that follows the last of
+    /// those events.
     pub(super) fn append(&mut self, mut events: Vec<LocatedEvent>, next_step: Step) {
         self.next_step = next_step;
         self.events.append(&mut events);
         self.spare_events = events;
     }
 
-    /// Saves an empty buffer for reuse in later turns.
+    /// Saves an empty buffer for later reuse.
     pub(super) fn reuse(&mut self, effects: Vec<Effect>) {
         if effects.capacity() > 0 {
             self.spare_effects.push(effects);

@@ -75,8 +75,8 @@ impl World {
                 slot.is_in_quorum = slot.is_in_quorum || matches!(role, QuorumRole::Leader | QuorumRole::Follower);
             }
             RaftFact::VotersChanged { voters } => Arc::make_mut(&mut self.roles).change_voters(process, voters),
-            // Skip `make_mut` when possible, because commits are frequent and it copies the roles if a clone of the simulation
-            // shares them.
+            // Avoid calling `make_mut` when possible. Metadata commits are frequent, and `make_mut` copies `roles` if a clone of
+            // the simulation shares that value.
             RaftFact::MetadataCommitted { end, .. } if self.roles.is_voter_change_pending() => {
                 Arc::make_mut(&mut self.roles).commit_voters(*end);
             }

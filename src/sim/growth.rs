@@ -1,7 +1,7 @@
 //! Adds clients, commands and faults to a running simulation during a live session.
 //!
 //! Invariant: additions take effect in the future, and the run continues as if the scenario had always included them. A client
-//! emits no events before it starts, so adding its slot late does not change the trace.
+//! emits no events before it starts, so adding the client during the run does not change the trace.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ impl World {
         self.queue.grow(setup.ids());
         for (index, script) in setup.scripts().into_iter().enumerate() {
             let has_new_steps = match self.scripts.get_mut(index) {
-                // Script steps before `from` have already run and must not be repeated.
+                // The commands scheduled before `from` have already run and must not be repeated.
                 Some(mine) => mine.extend_from(&script, from),
                 None => {
                     self.scripts.push(script);

@@ -30,7 +30,7 @@ use crate::security::{ANONYMOUS, AclFilter, Identity, Login, Peer, ScramMechanis
 use crate::time::{Duration, Instant, Timestamp, Trail};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-/// The minimum number of sessions at which the sessions of closed connections are cleaned up.
+/// The minimum number of stored authentication sessions that triggers a cleanup of the sessions of closed connections.
 const SESSIONS_KEPT: usize = 256;
 
 /// The authentication state of a simulation. Most simulations do not enable security.
@@ -41,11 +41,12 @@ pub(super) struct Handshakes {
     /// periods are relative to this time.
     start_us: i64,
     certificates: SortedMap<Holder, Validity>,
-    /// The passwords that clients currently use, for users whose password has changed.
+    /// The current client-side password of each user whose password has changed.
     passwords: SortedMap<String, Secret>,
     sessions: SortedMap<ConnectionNumber, Session>,
     sweep_at: usize,
-    /// The (verifier, peer) pairs with a certificate failure since their last successful connection.
+    /// The pairs of processes for which certificate validation has failed since their last successful connection. In each pair, the
+    /// first process rejected the certificate of the second.
     refusals: SortedSet<(ProcessIndex, ProcessIndex)>,
 }
 
@@ -56,8 +57,8 @@ struct Session {
     /// The time at which a simulated client must reauthenticate.
     ends: Option<Instant>,
     is_refused: bool,
-    /// Whether the connection was already gone at the last cleanup. The session is kept for one more round because its requests may
-    /// still be in an inbox.
+    /// Whether the connection no longer existed at the last cleanup. The session is kept until the next cleanup, because requests
+    /// from the connection may still be in a server's inbox.
     is_stale: bool,
 }
 
@@ -204,7 +205,8 @@ impl World {
         all.sessions.insert(connection, Session { peer, ends, is_refused: false, is_stale: false });
     }
 
-    /// Validates the certificates on both sides of a connection. If a certificate is rejected, returns the corresponding event.
+    /// Validates the certificates on both sides of a connection. If a certificate is rejected, returns the step of the event that
+    /// reports the rejection.
     fn judge_certificates(&mut self, flight: &Flight) -> Option<Step> {
         // The server presents its certificate first.
         for (judge, judged) in [(flight.from, flight.to), (flight.to, flight.from)] {
@@ -231,7 +233,7 @@ impl World {
         None
     }
 
-    /// Closes a connection whose certificate or password was rejected in the event `cause`.
+    /// Closes a connection whose certificate or password was rejected. `cause` is the step of the event that reports the rejection.
     pub(super) fn refuse_connection(&mut self, number: ConnectionNumber, cause: Step) {
         let refused = Session { peer: None, ends: None, is_refused: true, is_stale: false };
         self.handshakes.iter_mut().for_each(|all| drop(all.sessions.insert(number, refused.clone())));
@@ -288,7 +290,7 @@ impl World {
         self.handshakes.as_ref().map(|all| &*all.spec)
     }
 
-    /// Returns the password that a user's clients currently use, which may differ from the password stored in the cluster.
+    /// Returns the password that a user's clients currently send. This password may differ from the password stored in the cluster.
     #[must_use]
     pub fn password_of(&self, user: &str) -> Secret {
         self.handshakes.as_ref().map_or(Secret::FIRST, |all| all.password_of(user))

@@ -23,15 +23,15 @@ use crate::time::Instant;
 pub enum WorldInput {
     /// A call to `new` with the scenario's text. This input is always recorded first.
     New { text: String, seed: u64 },
-    /// `count` calls to `begin_by`, each with the time of the next queue entry.
+    /// A series of `count` calls to `begin_by`. Each call passed the time of the next entry in the event queue.
     Entries { count: u32 },
-    /// `count` calls to `begin_by` with the time `end`.
+    /// A series of `count` calls to `begin_by`. Each call passed the time `end`.
     Until { end: Instant, count: u32 },
     /// A call to `connect`.
     Connect { client: ProcessId, server: ProcessId },
     /// A call to `send_on`.
     Send { connection: ConnectionNumber, correlation: CorrelationId, request: Request },
-    /// A call to `tell`.
+    /// A call to [`World::tell`].
     Tell { client: ProcessId, fact: Fact },
     /// A call to `hang_up`.
     HangUp { connection: ConnectionNumber },

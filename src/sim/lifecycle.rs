@@ -1,6 +1,6 @@
-//! Starts, crashes, restarts, pauses and resumes processes, and converts their inputs into turns.
+//! Starts, crashes, restarts, pauses and resumes processes, and creates a [`Turn`] for each input that a process handles.
 //!
-//! A running process is *free*, *busy* (still finishing its last turn) or *paused*. A busy or paused process queues its inputs in
+//! A running process is *free*, *busy* (still handling its last input) or *paused*. A busy or paused process queues its inputs in
 //! its inbox, in arrival order. A crash discards the state machine, the inbox and any unapplied effects, but the disk and the clock
 //! survive.
 //!
@@ -93,8 +93,8 @@ impl World {
 
     /// Restarts a process that is down, after applying the data loss from its last crash.
     pub(super) fn restart(&mut self, index: ProcessIndex, fault: Option<FaultIndex>, trail: Trail) {
-        // Apply the data loss at restart rather than at the crash, because until now another crash could increase the loss or the
-        // disk could be protected.
+        // Apply the data loss at restart rather than at the time of the crash. While the process is down, another crash can
+        // increase the loss, or the simulator can decide to protect the disk's data.
         let crash = std::mem::replace(&mut self.slots[index].last_crash, CrashKind::Process);
         match crash {
             CrashKind::Process => {}
@@ -103,7 +103,8 @@ impl World {
         }
         self.slots[index].has_lost_data |= crash != CrashKind::Process;
         self.start(index, trail);
-        // After a scripted fault, the scenario itself must contain the operator's commands.
+        // The simulator replaces a voter automatically only after a random fault. After a scripted fault, the scenario must contain
+        // the admin commands that replace the voter.
         if crash == CrashKind::DiskReplaced && fault.is_some_and(is_random) {
             self.replace_voter(index);
         }
@@ -148,17 +149,20 @@ impl World {
         }
         let has_work = slot.is_busy || !slot.inbox.is_empty();
         self.emit(self.id(index), trail, WorldFact::ProcessResumed {});
-        // The timer is still set if the pause was shorter than the turn. If the timer fired during the pause, set it again.
+        // The `TurnEnd` timer is still set if the pause ended before the process would have finished its current input. If the
+        // timer fired during the pause, set the timer again.
         if has_work && !self.queue.is_set(index, Timer::TurnEnd) {
             self.slots[index].is_busy = true;
             self.queue.set(index, Timer::TurnEnd, self.now);
         }
     }
 
-    /// Finishes a process's current turn by applying its effects, and begins the next turn if an input is waiting.
+    /// Applies the effects of the input that a process has just handled. If another input is waiting, returns the [`Turn`] for that
+    /// input.
     pub(super) fn take_next_input(&mut self, index: ProcessIndex) -> Option<Turn> {
         let slot = &mut self.slots[index];
-        // Hold back the turn's messages too, because SIGSTOP also stops the network threads. `resume` sets the timer again.
+        // A paused process must not send its pending messages, because SIGSTOP also stops the network threads. The `resume` method
+        // sets the timer again.
         if slot.pauses > 0 {
             return None;
         }
@@ -213,7 +217,7 @@ impl World {
         }
     }
 
-    /// Creates a turn for an input, unless the input became obsolete while it was queued.
+    /// Creates the [`Turn`] that handles an input, unless the input became obsolete while it was queued.
     fn begin_turn(&mut self, index: ProcessIndex, input: PendingInput) -> Option<Turn> {
         let (input, trail) = match input {
             PendingInput::Started(started) => (Input::Started, Trail { cause: started, ..Trail::NONE }),
@@ -237,7 +241,7 @@ impl World {
         Some(self.turn(index, input, trail))
     }
 
-    /// Creates the turn for a request in a cluster with security enabled, unless the connection fails authentication.
+    /// Creates the [`Turn`] that handles a request in a cluster with security enabled, unless the connection fails authentication.
     #[inline(never)]
     fn begin_guarded_turn(&mut self, index: ProcessIndex, flight: Arc<Flight>) -> Option<Turn> {
         let (connection, peer) = (flight.connection, self.shake_hands(&flight).ok()?);
@@ -248,7 +252,7 @@ impl World {
         Some(self.turn(index, input, trail).with_peer(peer))
     }
 
-    /// Creates a turn that handles only heartbeats while the broker's regular turn is blocked on a stalled disk.
+    /// Creates a [`Turn`] that handles only heartbeats, for use while the broker is blocked on a stalled disk.
     pub(super) fn heartbeat_turn(&mut self, index: ProcessIndex, message: Option<Message>, trail: Trail) -> Turn {
         self.turn(index, Input::Heartbeat(message), trail)
     }
@@ -286,8 +290,8 @@ struct PowerChoices<'a> {
 
 impl PowerChoices<'_> {
     fn choose(&mut self, kind: ChoiceKind, about: &impl Field, high: u64, quiet: u64) -> u64 {
-        // Identify the choice by a hash of the file name rather than by list position, so that adding a file does not change the
-        // choices for other files.
+        // Identify the random choice by a hash of the file name rather than by the file's position in a list. Adding a file then
+        // does not change the random choices for other files.
         let mut name = Vec::new();
         about.put(&mut name);
         let subject = Subject::of(self.process).about(xxhash_rust::xxh64::xxh64(&name, 0));

@@ -104,8 +104,8 @@ impl Connection {
 #[derive(Clone, Debug)]
 pub(super) struct Network {
     connections: Vec<Connection>,
-    /// Maps each connection number to its index in `connections`, because every message looks up its connection several times. The
-    /// index is stale if the connection was removed.
+    /// Maps each connection number to its index in `connections`. The lookup must be fast, because it happens several times for
+    /// every message. The index is stale if the connection was removed.
     indexes: Vec<usize>,
     /// The number of finished connections in `connections`. Finished connections are removed once they make up half of the list,
     /// which keeps the amortized cost constant.
@@ -150,13 +150,13 @@ impl Network {
         self.routes.resize(processes, Vec::new());
     }
 
-    /// Returns the client's open connection to a server for the given purpose.
+    /// Returns the client's open connection to a server for the given [`Purpose`].
     pub(super) fn route(&self, client: ProcessIndex, server: ProcessIndex, purpose: Purpose) -> Option<ConnectionNumber> {
         let routes = self.routes.get(client.as_usize())?;
         routes.iter().find(|(to, what, _)| *to == server && *what == purpose).map(|(_, _, number)| *number)
     }
 
-    /// Opens a connection that carries the client's requests for the given purpose.
+    /// Opens a connection that carries the client's requests with the given [`Purpose`].
     pub(super) fn open(
         &mut self,
         client: ProcessIndex,
@@ -254,8 +254,8 @@ impl Network {
         Some(flight)
     }
 
-    /// Returns the requests that the server reads after sending a response, up to and including the first request that expects a
-    /// response.
+    /// Returns the waiting requests that the server can read now that it has sent a response. The list ends with the first request
+    /// that expects a response.
     pub(super) fn next_requests(&mut self, number: ConnectionNumber) -> Vec<Arc<Flight>> {
         let mut next = Vec::new();
         while let Some(index) = self.waiting.iter().position(|flight| flight.connection == number) {
@@ -273,8 +273,8 @@ impl Network {
         next
     }
 
-    /// Removes and returns a server's unread requests. `number` selects one connection that the server is closing, and `None`
-    /// selects all connections of a terminated server.
+    /// Removes and returns a server's unread requests. If the server is closing one connection, `number` identifies that
+    /// connection. If the server has terminated, `number` is `None` and all connections are affected.
     pub(super) fn take_unread(&mut self, server: ProcessIndex, number: Option<ConnectionNumber>) -> Vec<Arc<Flight>> {
         let is_unread = |flight: &Arc<Flight>| flight.to == server && number.is_none_or(|number| number == flight.connection);
         let (unread, rest) = std::mem::take(&mut self.waiting).into_iter().partition(is_unread);

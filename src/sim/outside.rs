@@ -34,7 +34,8 @@ pub enum Reachable {
     Silent,
 }
 
-/// The data that the simulator buffers for its host, covering external clients, services and session recording.
+/// The data that the simulator buffers for its host, which includes messages for external clients, replies for services and
+/// recorded inputs.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Outside {
     /// The messages that have arrived for external clients.
@@ -103,8 +104,9 @@ impl World {
         self.network.answers.begin_call(connection, api);
     }
 
-    /// Marks an external API call as ready to respond. Returns `true` if a response fault may apply, in which case the response to
-    /// one additional request represents the call's response.
+    /// Records that the response to an external API call is ready. Returns `true` if a response fault may apply. In that case, the
+    /// caller sends one more simulated request, and the fault treats the response to that request as the response to the whole
+    /// call.
     pub fn end_call(&mut self, connection: ConnectionNumber) -> bool {
         self.outside.inputs.note(|| WorldInput::Call { connection, api: None });
         self.network.answers.end_call(connection)

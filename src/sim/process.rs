@@ -1,7 +1,7 @@
-//! The kinds of simulated processes, and the per-process state that the simulator stores in a *slot*.
+//! The kinds of simulated processes, and the per-process state that the simulator stores in a [`Slot`].
 //!
-//! Invariant: a slot outlives its process. The disk and clock survive a restart, but every start creates a new state machine. Each
-//! state machine is stored in an `Arc` and is copied only when a clone of the simulation modifies it.
+//! Invariant: a `Slot` outlives the process that it describes. The disk and clock survive a restart, but every start creates a new
+//! state machine. Each state machine is stored in an `Arc` and is copied only when a clone of the simulation modifies it.
 
 use std::collections::VecDeque;
 use std::ops::{Index, IndexMut};
@@ -126,9 +126,10 @@ pub(super) struct Slot {
     pub last_crash: CrashKind,
     /// The number of faults that are currently pausing the process.
     pub pauses: u32,
-    /// Whether the process is still finishing its last turn.
+    /// Whether the process is still handling its last input.
     pub is_busy: bool,
-    /// The effects of the last turn, which are applied when that turn ends.
+    /// The effects of the last input, such as outgoing messages. The effects are applied when the process finishes handling that
+    /// input.
     pub pending_effects: Vec<Effect>,
     /// The inputs that are queued until the process is free.
     pub inbox: VecDeque<PendingInput>,
@@ -138,7 +139,7 @@ pub(super) struct Slot {
     pub heartbeat: Option<Instant>,
     /// Whether the inbox contains a [`PendingInput::Deadline`].
     pub is_deadline_queued: bool,
-    /// A crash that will happen partway through the next turn.
+    /// A crash that will happen while the process is handling its next input.
     pub pending_crash: Option<PendingCrash>,
     /// The active fault that most recently changed the clocks.
     pub clock_fault: Option<FaultIndex>,
@@ -173,12 +174,12 @@ impl RandomDiskFault {
     }
 }
 
-/// A crash that is scheduled to happen partway through the next turn.
+/// A crash that is scheduled to happen while the process is handling its next input.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PendingCrash {
     pub fault: FaultIndex,
     pub kind: CrashKind,
-    /// The number of effects that the turn completes before the crash.
+    /// The number of effects, such as sending a message, that the process performs before the crash.
     pub last_effect: u32,
 }
 
@@ -276,7 +277,7 @@ pub(super) fn worse(one: CrashKind, other: CrashKind) -> CrashKind {
     }
 }
 
-/// The slots of all processes, indexed by [`ProcessIndex`].
+/// The state of all processes, indexed by [`ProcessIndex`].
 #[derive(Clone, Debug)]
 pub(super) struct Slots(pub Vec<Slot>);
 

@@ -1,14 +1,15 @@
 //! The simulator's event queue, which holds faults, in-flight messages and timers.
 //!
-//! Every process has one timer of each kind. Entries are ordered by (time, class, tie, process, source, sequence). At the same
-//! instant, faults run first, then timers and then messages, even if a fault was added at that very instant.
+//! Every process has one timer of each kind. Entries are ordered by the tuple `(time, class, tie, process, source, sequence)`.
+//! Among entries that are due at the same instant, faults run first, then timers and then messages. This order applies even to a
+//! fault that was added at that very instant.
 //!
 //! `tie` is a random tiebreaker that is chosen only when two entries of the same class are due at the same instant. With
-//! `randomness = "none"`, all tiebreakers are equal, so the process, source and sequence determine the order. Faults have no
-//! tiebreaker and run in file order. Messages in the same direction on one connection need no tiebreaker, because each message
-//! arrives strictly later than the previous message.
+//! `randomness = "none"`, all tiebreakers are equal, so the last three fields of the tuple determine the order. Faults have no
+//! tiebreaker and run in the order of the scenario file. Messages in the same direction on one connection need no tiebreaker,
+//! because each message arrives strictly later than the previous message.
 //!
-//! Invariant: the order of two entries depends only on their keys, not on when they were added.
+//! Invariant: the order of two entries depends only on their sort keys, not on when the entries were added.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -25,11 +26,11 @@ use crate::time::Instant;
 /// The timers of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Timer {
-    /// Fires when a turn ends, at which point the process sends its messages and handles its next input.
+    /// Fires when a process finishes handling an input. The process then sends its outgoing messages and handles its next input.
     TurnEnd,
     /// Fires at the state machine's next deadline.
     Deadline,
-    /// Fires at the next step of the process's script.
+    /// Fires when the process is due to start, run a scheduled command or generate a record.
     Script,
 }
 
@@ -51,7 +52,7 @@ pub(super) struct EventQueue {
     timers: TimerTree,
     /// The tiebreaker of each timer, or [`UNDRAWN`] if none has been chosen.
     ties: Vec<u64>,
-    /// The timers for the most recent instant at which several timers were due.
+    /// The cached timers from the most recent instant at which several timers were due.
     tied: TiedTimers,
 }
 
@@ -155,7 +156,8 @@ impl TimerTree {
         let mut number = self.width() + index;
         let Some(entry) = self.least.get_mut(number) else { return NEVER };
         let before = std::mem::replace(entry, at);
-        // Carry the running minimum up the tree in a register, so that each level needs to read only the sibling.
+        // Keep the running minimum in a local variable while walking up the tree, so that only the sibling node has to be read at
+        // each level.
         let mut least = at;
         while number > 1 {
             least = least.min(self.at(number ^ 1));
@@ -173,7 +175,7 @@ impl TimerTree {
     fn first_timer(&self) -> (usize, bool) {
         let (pairs, _) = self.least.as_chunks::<2>();
         let (mut number, mut is_shared) = (1, false);
-        // Pair n holds the children of node n, and leaves have no pair. Descend into the child with the earlier time.
+        // `pairs[n]` holds the two children of node `n`, and leaves have no entry. Descend into the child with the earlier time.
         while let Some([left, right]) = pairs.get(number) {
             is_shared |= left == right;
             number = 2 * number + usize::from(right < left);
@@ -239,7 +241,7 @@ impl EventQueue {
         let Some(tie) = self.ties.get_mut(index) else { return };
         let tie = std::mem::replace(tie, UNDRAWN);
         let before = self.timers.set(index, at);
-        // `draw_timer` searches only `tied`, so `tied` must contain exactly the timers that are due at its instant.
+        // `draw_timer` searches only the `tied` cache, so the cache must contain exactly the timers that are due at `tied.at`.
         if (before == self.tied.at || at == self.tied.at) && self.tied.count() > 0 {
             if before == self.tied.at {
                 self.tied.remove(index, tie);
@@ -279,7 +281,7 @@ impl EventQueue {
         if at > end || at == NEVER {
             return None;
         }
-        // A fault always fires before the turns at the same instant, so a scripted fault and an interactively injected fault
+        // A fault always fires before any process runs at the same instant, so a scripted fault and an interactively injected fault
         // produce the same run.
         if fault_at == at {
             return self.faults.pop().map(|Reverse(entry)| (at, Due::Fault(entry.what)));

@@ -1,4 +1,4 @@
-//! Read-only access to the simulation state between turns, for use by hosts and reports.
+//! Read-only access to the simulation state between state machine steps, for use by hosts and reports.
 
 use super::disk::SimDisk;
 use super::effect::Impact;
@@ -40,7 +40,7 @@ impl World {
         self.now
     }
 
-    /// Returns the number of turns run so far.
+    /// Returns the number of inputs that the simulated processes have handled so far.
     #[must_use]
     pub fn turns(&self) -> u64 {
         self.turns

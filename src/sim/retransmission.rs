@@ -2,7 +2,7 @@
 //!
 //! TCP delivers the messages in each direction in order, so a lost message blocks every message sent after it. The sender first
 //! retransmits after one round trip plus 0.2 s, and then retransmits whenever the time since the original send has doubled. The
-//! blocked messages follow one round trip after a successful retransmission. A network partition can therefore stall a connection
+//! blocked messages are sent one round trip after a successful retransmission. A network partition can therefore stall a connection
 //! for up to twice the partition's duration. A single lost message stalls a connection for about 0.2 s, or less if a later message
 //! arrives and reveals the gap to the sender.
 //!
@@ -39,7 +39,7 @@ const ATTEMPTS_MAX: u32 = 15;
 /// The retransmission limit for a connection that the client has closed (`tcp_orphan_retries`). The limit is reached about a minute
 /// after the first loss.
 const CLOSED_ATTEMPTS_MAX: u32 = 8;
-/// The offset added to a message's subject ID for random choices about its retransmissions.
+/// The constant that is added to a message's `Subject` ID to identify random choices about retransmissions of the message.
 const AGAIN: u64 = 1 << 34;
 
 /// The direction of traffic on a connection. Connection resets travel in the same direction as responses.
@@ -164,8 +164,8 @@ impl World {
         let Some(recovery) = self.network.recoveries.get_mut(&stream) else { return };
         let fault = recovery.fault;
         let due = now.plus(round_trip);
-        // Fast retransmission works only before the first timeout, because after that the sender sends nothing but the oldest
-        // message.
+        // Fast retransmission works only before the first timeout. After a timeout, the sender transmits only the oldest
+        // unacknowledged message.
         let is_hastened = shows_loss && recovery.attempts == 0 && !recovery.is_only_unacknowledged && due < recovery.due;
         if is_hastened {
             recovery.due = due;

@@ -1,7 +1,7 @@
-//! The script of a process, which defines its start time, its commands and its generated workload.
+//! The schedule of a process (its *script*), which defines its start time, its commands and its generated workload.
 //!
-//! Every generated value is unique. For example, `p1-000123` is the 123rd value from producer p1. Random choices determine each
-//! record's key, send time and timestamp, and whether the record is a tombstone.
+//! Every generated record value is unique. For example, `p1-000123` is the 123rd value from producer p1. Random choices determine
+//! each record's key, send time and timestamp, and whether the record is a tombstone.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::ids::ProcessId;
 use crate::scenario::Load;
 use crate::time::{Duration, Instant, Timestamp};
 
-/// The immutable part of a script.
+/// The immutable part of a process's schedule.
 #[derive(Clone, Debug)]
 pub(super) struct ScriptPlan {
     /// The time at which the process first starts.
@@ -27,7 +27,7 @@ pub(super) struct ScriptPlan {
     pub keys: Vec<Bytes>,
 }
 
-/// A script and its progress.
+/// A process's schedule of commands and generated records, and the progress through that schedule.
 #[derive(Clone, Debug)]
 pub(super) struct Script {
     plan: Arc<ScriptPlan>,
@@ -44,7 +44,7 @@ pub(super) enum ScriptStep {
 }
 
 impl ScriptPlan {
-    /// Creates a script that only starts the process.
+    /// Creates a schedule that starts the process and contains no commands.
     pub(super) fn idle(name: String) -> Self {
         Self { start: Instant::ZERO, name, commands: Vec::new(), load: None, keys: Vec::new() }
     }
@@ -78,7 +78,7 @@ impl Script {
         self.is_started && self.next_command == 0
     }
 
-    /// Returns the time of the script's next step.
+    /// Returns the time of the next scheduled action.
     pub(super) fn next_time(&self) -> Option<Instant> {
         if !self.is_started {
             return Some(self.plan.start);
@@ -86,7 +86,7 @@ impl Script {
         [self.command_time(), self.next_load].into_iter().flatten().min()
     }
 
-    /// Advances the script and returns the step that is due now.
+    /// Returns the scheduled action that is due now, and advances to the next action.
     pub(super) fn next(&mut self, now: Instant, process: ProcessId, choices: &mut Choices) -> Option<ScriptStep> {
         if !self.is_started {
             self.is_started = true;
@@ -99,7 +99,8 @@ impl Script {
         }
         let load = self.plan.load.filter(|_| self.next_load.is_some_and(|at| at <= now))?;
         let gap = self.gap(load);
-        // For gaps below 100 µs, rounding `gap / 2` would change the rate by more than 1%, so keep the range symmetric.
+        // Keep the random range symmetric around the mean interval. For intervals below 100 µs, the rounding error in `gap / 2`
+        // would otherwise change the send rate by more than 1%.
         let low = if gap < 100 { gap - gap / 2 } else { gap / 2 };
         let odds = Odds::Range { low, high: gap + gap / 2, quiet: gap };
         // Wait at least 1 µs, so that time always advances between records.

@@ -38,8 +38,8 @@ pub(super) struct Setup {
     pub is_voter_uuid_on: bool,
     pub topic_defaults: TopicConfig,
     pub end: Instant,
-    /// In a multi-region scenario, the time until which topic creation waits for all brokers. The wait is limited because a broker
-    /// may never come up.
+    /// In a multi-region scenario, the latest time until which topic creation is delayed to wait for all brokers. The wait is
+    /// limited because a broker may never come up.
     pub topics_wait_until: Instant,
     latency: LatencyTable,
     distances: Option<DistanceTable>,
@@ -195,7 +195,8 @@ impl Setup {
         u16::try_from(self.brokers).expect("the scenario parser limits the number of brokers")
     }
 
-    /// Returns whether a process is a consumer or a service. Random faults can crash, pause or close only those clients.
+    /// Returns whether a process is a consumer or a service. Consumers and services are the only clients that random faults can
+    /// crash, pause or close.
     pub(super) fn is_consumer(&self, index: ProcessIndex) -> bool {
         matches!(self.process(index).setup, ProcessSetup::Consumer(_) | ProcessSetup::Service(_))
     }

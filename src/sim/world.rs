@@ -5,11 +5,11 @@
 //! turn. [`World::step`] runs the state machine, and [`World::end`] applies the resulting effects. A host calls these three methods
 //! in a loop and makes no decisions.
 //!
-//! A turn takes 5 µs of simulated time plus the latency of its disk calls. During that time the process is busy, so new inputs are
-//! queued. The process's outgoing messages are sent when the turn ends.
+//! Handling one input takes 5 µs of simulated time plus the latency of any disk calls. During that time the process is busy, so new
+//! inputs are queued. The process's outgoing messages are sent at the end of that time.
 //!
-//! Invariant: a clone made between two turns continues exactly as the original does. The outcome depends only on the scenario, the
-//! seed and the pinned choices.
+//! Invariant: a clone of the simulation made between two turns continues exactly as the original does. The outcome depends only on
+//! the scenario, the seed and the pinned choices.
 
 use std::panic::Location;
 use std::sync::Arc;
@@ -36,10 +36,10 @@ use crate::scenario::{FaultSpec, Scenario, When};
 use crate::security::Peer;
 use crate::time::{Duration, Instant, Trail};
 
-/// The simulated duration of a turn, excluding disk latency.
+/// The simulated time that a process takes to handle one input, excluding disk latency.
 const TURN_TIME: Duration = Duration(5);
-/// If disk latency blocks a process for at least this long, the process keeps sending heartbeats during the turn. Shorter turns
-/// simply delay the heartbeats.
+/// If disk latency blocks a process for at least this long, the process keeps sending heartbeats while it is blocked. Shorter
+/// blocking periods simply delay the heartbeats.
 const LONG_TURN: Duration = Duration::from_secs(1);
 
 /// An event and the source location that emitted it.
@@ -49,8 +49,8 @@ pub type LocatedEvent = (Event, &'static Location<'static>);
 #[deprecated(note = "renamed to `LocatedEvent`")]
 pub type Told = LocatedEvent;
 
-/// The complete state of a simulation between two turns. Each component owns its state and makes its own decisions, and `World`
-/// applies the results.
+/// The complete state of a simulation between two state machine steps. Each component owns its state and makes its own decisions,
+/// and `World` applies the results.
 #[derive(Clone, Debug)]
 pub struct World {
     pub(super) setup: Arc<Setup>,
@@ -83,7 +83,7 @@ pub enum ProcessChange {
     Ended(ProcessIndex),
 }
 
-/// A turn in progress, in which one state machine handles one input.
+/// A unit of work in which one process's state machine handles one input.
 #[derive(Debug)]
 pub struct Turn {
     index: ProcessIndex,
@@ -102,13 +102,13 @@ impl Turn {
         Self { index, moment, input: Some(input), out, deadline: None, heartbeat: None, is_for_heartbeat, failed_assertion: None }
     }
 
-    /// Attaches the identity of the client that sent this turn's request.
+    /// Attaches the identity of the client that sent the request being handled.
     pub(super) fn with_peer(mut self, peer: Option<Arc<Peer>>) -> Self {
         self.out.peer = peer;
         self
     }
 
-    /// Returns the index of the process that runs this turn.
+    /// Returns the index of the process that handles the input.
     #[must_use]
     pub fn process_index(&self) -> ProcessIndex {
         self.index
@@ -121,13 +121,13 @@ impl Turn {
         self.index
     }
 
-    /// Returns the ID of the process that runs this turn.
+    /// Returns the ID of the process that handles the input.
     #[must_use]
     pub fn process(&self) -> ProcessId {
         self.moment.process
     }
 
-    /// Returns the response that this turn handles, or `None` if the input is not a response.
+    /// Returns the response that is being handled, or `None` if the input is not a response.
     #[must_use]
     pub fn response(&self) -> Option<&Response> {
         match &self.input {
@@ -144,7 +144,7 @@ impl World {
     pub fn new(scenario: &Scenario, seed: u64, pins: &[Pin], keeps_processes: bool) -> Self {
         let scenario = &*scenario.drawn(seed);
         let setup = Arc::new(Setup::new(scenario));
-        // Put the caller's pins last, because the last pin wins if a choice is pinned twice.
+        // Put the caller's pinned choices after the scenario's, because the last value wins if a choice is pinned twice.
         let pins = scenario.pins.iter().chain(pins).copied().collect::<Vec<_>>();
         let ids = setup.ids();
         let mut world = Self {
@@ -209,7 +209,8 @@ impl World {
         self.faults.random_struck()
     }
 
-    /// Advances to the next turn. Returns `None` when the run is over, in which case the last event is `RunEnded`.
+    /// Advances the simulation until a process has an input to handle, and returns the corresponding [`Turn`]. Returns `None` when
+    /// the run is over, in which case the last event is `RunEnded`.
     pub fn begin(&mut self) -> Option<Turn> {
         let turn = self.begin_by(self.setup.end);
         if turn.is_none() && !self.is_over {
@@ -218,8 +219,8 @@ impl World {
         turn
     }
 
-    /// Advances to the next turn that begins at or before `end`. If there is no such turn, advances the time to `end` and returns
-    /// `None`.
+    /// Advances the simulation to the next [`Turn`] that begins at or before `end`. If there is none, advances the time to `end`
+    /// and returns `None`.
     pub fn begin_by(&mut self, end: Instant) -> Option<Turn> {
         self.outside.inputs.note_advance(end, &self.queue);
         let end = end.min(self.setup.end);
@@ -248,50 +249,50 @@ impl World {
         None
     }
 
-    /// Runs the state machine on the turn's input. The simulation must own its state machines (see `keeps_processes`).
+    /// Runs the process's state machine on the input in `turn`. The simulation must own its state machines (see `keeps_processes`).
     pub fn step(&mut self, turn: &mut Turn) {
-        // Take the state machine out of its slot, because the step also needs to borrow the rest of the simulation. `make_mut`
+        // Move the state machine out of its `Slot`, because the step also needs to borrow the rest of the simulation. `make_mut`
         // copies the state machine only if a clone of the simulation shares it.
         let mut process = self.slots[turn.index].process.take().expect("the simulation owns this running process");
         self.step_with(Arc::make_mut(&mut process), turn);
         self.slots[turn.index].process = Some(process);
     }
 
-    /// Runs a turn on a state machine that the host owns.
+    /// Like [`World::step`], but runs a state machine that the host owns.
     pub fn step_with(&mut self, process: &mut Process, turn: &mut Turn) {
         let Some(input) = turn.input.take() else { return };
         let disk = Arc::make_mut(&mut self.slots[turn.index].disk);
         let mut context = Context::new(turn.moment, disk, &mut self.choices, &mut turn.out);
         let outcome = guarded(|| {
             process.step(input, &mut context);
-            // Read the deadlines inside the guard, because a failed assertion leaves the state machine in an undefined state.
+            // Read the deadlines inside the closure that catches panics, because a failed assertion leaves the state machine in an
+            // undefined state.
             turn.deadline = process.next_deadline();
             turn.heartbeat = process.next_heartbeat();
         });
         turn.failed_assertion = outcome.err();
     }
 
-    /// Records the events of a turn and applies its effects.
+    /// Records the events that a process emitted during a [`Turn`], and applies the resulting effects.
     pub fn end(&mut self, mut turn: Turn) {
         self.end_in_place(&mut turn);
     }
 
-    /// Like [`World::end`], but borrows the turn to avoid copying a large value.
+    /// Like [`World::end`], but borrows the [`Turn`] to avoid copying a large value.
     pub(super) fn end_in_place(&mut self, turn: &mut Turn) {
         let Turn { index, moment, deadline, heartbeat, is_for_heartbeat, .. } = *turn;
         let (out, failed_assertion) = (std::mem::take(&mut turn.out), turn.failed_assertion.take());
         self.turns += 1;
         out.events.iter().for_each(|(event, _)| self.follow(index, event));
         self.events.append(out.events, out.next_step);
-        // A crash partway through a turn discards all later effects, but the state machine still runs to the end of the turn.
-        // Ignore any failed assertion in that case, because it describes a state that never existed.
+        // If the process crashes while handling an input, all later effects are discarded, but the state machine still finishes its
+        // step. Ignore any failed assertion in that case, because the assertion describes a state that never existed.
         if let Some(message) = failed_assertion.filter(|_| !out.is_dead) {
             return self.fail(index, moment, message);
         }
         self.report_disk_faults(index, moment.trail);
         if is_for_heartbeat {
-            // The turn that is blocked on the disk has not finished, so the process stays busy and only the heartbeat turn's
-            // effects are applied.
+            // The process is still blocked on its disk, so it stays busy. Apply only the effects of the heartbeat.
             self.apply_effects(index, out.effects);
             self.slots[index].deadline = deadline;
             self.set_heartbeat_timer(index, heartbeat);
@@ -300,7 +301,7 @@ impl World {
         // Collect the disk calls even if the process is about to terminate, so that they do not slow down the next incarnation.
         let (latency, is_stalled) = self.disk_latency(index);
         let error = out.effects.iter().find_map(|effect| if let Effect::Halt { why } = effect { Some(why.clone()) } else { None });
-        // A pending crash happens in this turn even if the turn produced too few effects to reach the crash point.
+        // A pending crash happens now, even if the process produced fewer effects than the crash was waiting for.
         let crash = self.slots[index].pending_crash;
         if crash.is_some() || error.is_some() || out.effects.iter().any(|effect| matches!(effect, Effect::Exit)) {
             // The effects that the process produced before terminating still take place.
@@ -317,7 +318,8 @@ impl World {
         slot.deadline = deadline;
         slot.pending_effects = out.effects;
         self.queue.set(index, Timer::TurnEnd, end);
-        // A busy process handles no inputs, so a deadline that expires during the turn fires when the turn ends.
+        // A busy process handles no inputs, so a deadline that expires while the process is busy fires as soon as the process is
+        // free.
         self.set_deadline_timer(index, end);
         if is_stalled || latency >= LONG_TURN {
             self.set_heartbeat_timer(index, heartbeat);
@@ -325,13 +327,13 @@ impl World {
     }
 
     /// Uses the deadline timer for heartbeats while a broker is blocked on its disk. Kafka sends heartbeats from a separate thread,
-    /// so a slow disk does not stop them.
+    /// so a slow disk does not stop the heartbeats.
     fn set_heartbeat_timer(&mut self, index: ProcessIndex, heartbeat: Option<Instant>) {
         let slot = &mut self.slots[index];
         slot.heartbeat = heartbeat;
         if let Some(at) = heartbeat {
-            // A heartbeat turn must take time like any other turn. Otherwise, a heartbeat that remains due would repeat forever at
-            // the same instant.
+            // Handling a heartbeat must take simulated time, like handling any other input. Otherwise, a heartbeat that remains due
+            // would repeat forever at the same instant.
             let at = slot.clock.true_time(at).max(self.now.plus(TURN_TIME));
             self.queue.set(index, Timer::Deadline, at);
         }
@@ -362,8 +364,8 @@ impl World {
     /// Adds a fault to a run in progress, and returns the fault's index and start time. If the requested time has passed, the fault
     /// fires 1 µs from now. Appending the same fault to the scenario at the returned time reproduces the run from the start.
     pub fn inject(&mut self, mut fault: FaultSpec) -> (FaultIndex, Option<Instant>) {
-        // The fault cannot fire at `now`, because some turns at this instant may already have run and a scripted fault would have
-        // preceded them.
+        // The fault cannot fire at `now`. Some processes may already have run at this instant, whereas a scripted fault would have
+        // fired before them.
         if let When::At(at) = &mut fault.when {
             *at = (*at).max(self.now.plus(Duration(1)));
         }
@@ -376,14 +378,15 @@ impl World {
         self.events.emit(self.now, process, trail, fact.into())
     }
 
-    /// Applies effects on behalf of a process outside its turns, such as sending messages and closing connections.
+    /// Applies effects, such as sending messages and closing connections, on behalf of a process without running its state machine.
     pub fn act(&mut self, process: ProcessId, effects: Vec<Effect>) {
         let index = self.index_of(process);
         self.apply_effects(index, effects);
         self.take_waiting_input(index);
     }
 
-    /// Wakes an idle process that has queued inputs. A response sent outside a turn can unblock the next request on its connection.
+    /// Wakes an idle process that has queued inputs. Inputs can be waiting because a response sent outside a state machine step
+    /// unblocked the next request on its connection.
     pub(super) fn take_waiting_input(&mut self, index: ProcessIndex) {
         let slot = &mut self.slots[index];
         if slot.is_free() && !slot.inbox.is_empty() {
@@ -412,7 +415,8 @@ impl World {
         }
     }
 
-    /// Returns the total latency of the disk calls in a process's last turn, and whether a fault stalled any of those calls.
+    /// Returns the total latency of the disk calls that a process made for its last input, and whether a fault stalled any of those
+    /// calls.
     fn disk_latency(&mut self, index: ProcessIndex) -> (Duration, bool) {
         let slot = &mut self.slots[index];
         // Most turns do not use the disk, so avoid the atomic operation in `make_mut`.
@@ -424,8 +428,8 @@ impl World {
         let mut latency = calls.stalled.0;
         let kinds = [(calls.writes, law.write), (calls.reads, law.read), (calls.syncs, law.sync)];
         for (kind, (count, odds)) in kinds.into_iter().enumerate().filter(|(_, (count, _))| *count > 0) {
-            // Make one random choice for all calls of the same type, so that the number of calls in a turn does not affect the
-            // choices in later turns.
+            // Make one random latency choice for all disk calls of the same type, so that the number of calls made now does not
+            // affect later random choices.
             let each = self.choices.choose(ChoiceKind::DiskLatency, Subject::of(slot.id).about(kind as u64), odds);
             latency += each * u64::from(count);
         }

@@ -14,7 +14,8 @@ use crate::trial::batch::{Batch, Failure, FailureKind, run_seeds};
 use crate::trial::output_folder;
 use crate::trial::shrink::{Tested, shrink_by};
 
-/// The total number of events that shrinking may simulate. This budget takes a few seconds, even in an unoptimized build.
+/// The total number of events that shrinking may simulate. Simulating this many events takes a few seconds, even in an unoptimized
+/// build.
 const EVENTS_MAX: u64 = 300_000;
 
 /// A failed test, together with the scenario that reproduces the failure.
@@ -69,7 +70,7 @@ impl fmt::Display for TestFailure {
             let text = scenario.text.trim_end();
             write!(f, "\n{count}. This shrunk scenario reproduces the failure:\n\n{text}\n\nTo replay the run:{command}")?;
         } else {
-            // The command must not come last, because proptest appends a period to the message.
+            // The replay command must not be at the end of the message, because proptest appends a period to the message.
             write!(f, "{command}\n{count}")?;
         }
         Ok(())
@@ -90,7 +91,7 @@ pub(super) type Judge<'a> = dyn Fn(&Scenario, Range<u64>) -> Batch + Sync + 'a;
 /// A function that runs a scenario with the scenario's own seed and returns the trace.
 type Record<'a> = dyn Fn(&Scenario) -> Option<Trace> + 'a;
 
-/// The subject of an assertion: Kafka's guarantees, a custom check or a service.
+/// The thing that an assertion tests, which is Kafka's guarantees, a custom check or a service.
 pub(super) struct Subject<'a> {
     pub judge: &'a Judge<'a>,
     /// Records a trace of a run that includes a service. A scenario file alone cannot reproduce such a run.
@@ -128,8 +129,8 @@ impl Subject<'_> {
         Err(TestFailure(Box::new(details)))
     }
 
-    /// Shrinks the scenario while preserving the check and the kind of failure. Returns `None` if the run is not reproducible,
-    /// which `ServiceTrial::verify` can diagnose.
+    /// Shrinks the scenario so that it still fails the same check with the same kind of failure. Returns `None` if the run is not
+    /// reproducible. `ServiceTrial::verify` can diagnose that problem.
     fn small(&self, scenario: &Scenario, failure: &Failure, kind: Option<&FailureKind>) -> Option<Scenario> {
         let (judge, is_service) = (self.judge, self.trace.is_some());
         let run = |scenario: &Scenario| {

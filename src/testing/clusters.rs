@@ -10,8 +10,8 @@ use crate::time::Duration;
 
 /// The duration of a generated scenario, which is long enough for a fault, the recovery and a second fault.
 const DURATION: Duration = Duration::from_secs(8);
-/// The Kafka releases to generate, simplest first. The empty string selects the newest release, which needs no scenario key.
-/// Releases before 4.0 are excluded because they violate guarantees on their own: a delayed write can end up in the next
+/// The Kafka releases to generate, simplest first. The empty string selects the newest release, which is the default. Releases
+/// before 4.0 are excluded because they have a known flaw that violates Kafka's guarantees: a delayed write can end up in the next
 /// transaction (KIP-890).
 const RELEASES: [&str; 3] = ["", "4.1", "4.0"];
 
@@ -51,7 +51,8 @@ impl ClusterDraw {
             let replicas = (*replicas).min(self.brokers);
             scenario = scenario.topic(name, |topic| {
                 let topic = topic.partitions(*partitions).replication_factor(replicas);
-                // With only two replicas, a single crash would cause all writes to be rejected.
+                // Require two in-sync replicas only if the topic has more than two replicas. Otherwise, a single crash would cause
+                // all writes to be rejected.
                 if *needs_two && replicas > 2 { topic.config("min.insync.replicas", 2) } else { topic }
             });
         }
@@ -88,7 +89,8 @@ pub fn clusters() -> impl Strategy<Value = DrawnScenario> + use<> {
 /// });
 /// ```
 pub fn scenarios() -> impl Strategy<Value = DrawnScenario> + use<> {
-    // The three parts are generated independently, so that proptest can shrink one part without changing the others.
+    // The cluster, workload and faults are generated independently, so that proptest can shrink one of them without changing the
+    // others.
     (draws(), loads::draws(), faults::draws()).prop_map(|(cluster, load, faults)| {
         let loaded = loads::with_load(&cluster.build(), &load);
         faults::with_faults(&loaded, &KINDS, &faults)

@@ -1,4 +1,4 @@
-//! The value type of the scenario strategies.
+//! The type of value that the proptest strategies for scenarios generate.
 
 use std::fmt;
 use std::ops::Deref;
@@ -32,7 +32,7 @@ impl DrawnScenario {
         if !scenario.settings.is_empty() {
             read = read.with_settings(&scenario.settings)?;
         }
-        // Functions cannot be expressed in the scenario's text, so they are copied separately.
+        // Custom function implementations cannot be expressed in TOML, so they are copied separately.
         read.functions = scenario.functions;
         Ok(Self(read))
     }

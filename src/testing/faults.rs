@@ -8,8 +8,8 @@
 //!   Otherwise, a replica that lost its unsynced data could stay in the ISR and become the leader, both here and in Apache Kafka.
 //! * Clients can crash, stop or lose their connections at any time, even during another fault.
 //!
-//! Each generated case is a list of small numbers. Proptest shrinks those numbers, which leads to fewer, simpler, earlier and
-//! shorter faults that target the leader of the first partition.
+//! Each generated case is a list of small numbers. When proptest shrinks those numbers, the faults become fewer, simpler, earlier
+//! and shorter, and their target moves toward the leader of the first partition.
 
 use std::fmt::Write as _;
 use std::ops::Range;
@@ -104,8 +104,8 @@ pub fn faults_of(scenario: &Scenario, kinds: &[ChaosKind]) -> impl Strategy<Valu
     draws().prop_map(move |draws| with_faults(&scenario, &kinds, &draws))
 }
 
-/// A generated fault that is not yet tied to a scenario. Each number is later mapped to the kinds, targets and times that the
-/// scenario offers.
+/// A generated fault that is not yet tied to a scenario. The numeric fields are later mapped to a fault kind, a target and times
+/// that are valid in the scenario.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FaultDraw {
     kind: usize,
@@ -167,7 +167,8 @@ fn table(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> 
     table
 }
 
-/// The possible fault targets, simplest first. In each pair, the second name is the other end of a link and is otherwise empty.
+/// The possible fault targets, simplest first. Each target is a pair of names. The second name is the other end of the link for a
+/// link fault, and is otherwise empty.
 struct Targets {
     servers: Vec<[String; 2]>,
     /// The brokers that can lose power without losing acknowledged records.
@@ -189,9 +190,9 @@ impl Targets {
         brokers.extend((1..=scenario.cluster.brokers).map(|number| format!("b{number}")));
         let servers = brokers.iter().cloned().chain(["controller".to_owned()]).collect();
 
-        // In a scenario with services, the other clients only supply the workload and are not targeted. A crashed producer's last
-        // batch can be stored after the batches of its next incarnation, and a service test should not have to allow that
-        // reordering.
+        // In a scenario with services, faults do not target the other clients, which only supply the workload. If a producer
+        // crashed, its last batch could be stored after batches that it sent after restarting. A service test should not have to
+        // allow that reordering.
         let consumers = scenario.consumers.iter().map(|consumer| consumer.setup.process);
         let producers = scenario.producers.iter().map(|producer| producer.setup.process);
         let services = scenario.services.iter().map(|service| service.setup.process);

@@ -35,16 +35,16 @@ pub struct Failure {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum FailureKind {
-    /// A check was violated. The value is the check's [`ViolationKind`](crate::check::ViolationKind), or the check's name if the
-    /// check has no separate kinds.
+    /// A check was violated. The value is the [`ViolationKind`](crate::check::ViolationKind), or the name of the check if it does
+    /// not distinguish kinds of violation.
     Violation(String),
     /// A count differs from its expected value. The value is the counter's name, or the topic passed to `ServiceTrial::count`.
     WrongCount(String),
-    /// An input record of `ServiceTrial::each` has no output record.
+    /// `ServiceTrial::each` found an input record that has no output record.
     MissingOutput,
-    /// An input record of `ServiceTrial::each` has more than one output record.
+    /// `ServiceTrial::each` found an input record that has more than one output record.
     DuplicateOutput,
-    /// An output record of `ServiceTrial::each` matches no input record.
+    /// `ServiceTrial::each` found an output record that matches no input record.
     UnexpectedOutput,
     /// A topic passed to `ServiceTrial::each` or `ServiceTrial::count` does not exist.
     UnknownTopic,
@@ -59,8 +59,8 @@ pub enum FailureKind {
 }
 
 impl FailureKind {
-    /// Returns whether the failure has a run that can be repeated for tracing or shrinking. A stuck service never releases its
-    /// thread, so each repetition would leak another thread.
+    /// Returns whether the failing run can be repeated for tracing or shrinking. A stuck service never releases its thread, so each
+    /// repetition would leak another thread.
     #[cfg(any(feature = "service", feature = "testing"))]
     pub(crate) fn can_be_rerun(&self) -> bool {
         !matches!(self, Self::ServiceStuck | Self::NothingTested)
@@ -77,7 +77,7 @@ pub(crate) fn check_failure(seed: u64, check: &CheckResult) -> (Failure, Failure
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loss {
     pub seed: u64,
-    /// The number of records that were lost in the first loss of the run.
+    /// The number of records affected by the run's first data loss.
     pub records: u64,
     /// A description of how the first record was lost.
     pub detail: String,
@@ -87,7 +87,7 @@ pub struct Loss {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Repeats {
     pub seed: u64,
-    /// The number of duplicate records stored, beyond those that applications sent more than once.
+    /// The number of duplicate records in the logs, excluding records that an application itself sent more than once.
     pub stored: u64,
     /// The number of records that a consumer group read again.
     pub read: u64,
@@ -127,7 +127,7 @@ pub struct Kind<'a> {
 pub struct Spared {
     pub disks: u64,
     pub runs: u64,
-    /// The lowest seed in which a disk was protected.
+    /// The lowest seed for which a disk was protected from data loss.
     pub first: Option<u64>,
 }
 
@@ -144,8 +144,8 @@ pub struct Batch {
     pub failed: u64,
     /// All failures, sorted by seed.
     pub failures: Vec<Failure>,
-    /// The kinds of the failures, by seed and check. If a check failed several times for one seed, its kinds are in the same order
-    /// as its entries in `failures`. [`Batch::failures_with_kinds`] pairs each failure with its kind.
+    /// The kinds of the failures, indexed by seed and check name. If a check failed several times for one seed, the kinds are in
+    /// the same order as the corresponding entries in `failures`. [`Batch::failures_with_kinds`] pairs each failure with its kind.
     pub failure_kinds: BTreeMap<(u64, &'static str), Vec<FailureKind>>,
     /// The runs that lost an acknowledged record without failing, sorted by seed. A loss is not a failure if the configuration does
     /// not guarantee durability or if the scenario expects the loss.
@@ -154,14 +154,15 @@ pub struct Batch {
     pub refusing: Vec<u64>,
     /// The runs in which records were stored or consumed more than once, sorted by seed.
     pub repeats: Vec<Repeats>,
-    /// The longest wait in each run that had a wait of at least one second, sorted by seed.
+    /// The longest client wait of each run, sorted by seed. Runs in which no client waited for at least one second are omitted.
     pub waits: Vec<Wait>,
-    /// The known Apache Kafka bugs that the runs triggered, each with the lowest seed and the number of runs.
+    /// The known Apache Kafka bugs that the runs triggered. Each bug maps to the lowest seed that triggered it and the number of
+    /// affected runs.
     pub known: BTreeMap<KafkaFault, (u64, u64)>,
     /// The disks that random faults left intact because they held the last in-sync replica of a partition.
     pub spared: Spared,
-    /// The coverage points that were reached, each with the lowest seed and the number of runs. Any entry of
-    /// [`MARKS`] that is missing from this map was not tested.
+    /// The coverage points that were reached. Each point maps to the lowest seed that reached it and the number of runs that did.
+    /// Any entry of [`MARKS`] that is missing from this map was not tested.
     pub marks: BTreeMap<&'static Mark, (u64, u64)>,
     /// The total number of events in all runs.
     pub events: u64,
@@ -171,7 +172,7 @@ pub struct Batch {
     pub counts: Counts,
 }
 
-/// Returns whether the run exercised the custom check, whose result is the last in the list.
+/// Returns whether the run exercised the custom check. The result of the custom check is the last entry in `outcome.checks`.
 pub(crate) fn has_own_case(outcome: &Outcome) -> bool {
     outcome.checks.last().is_some_and(|own| own.status != Status::NotExercised)
 }
@@ -329,8 +330,8 @@ impl Batch {
     #[must_use]
     pub fn distinct(&self) -> Vec<Distinct<'_>> {
         let mut by_check: BTreeMap<&str, Distinct<'_>> = BTreeMap::new();
-        // One seed can have several unexpected counts. Failures are sorted by seed, so comparing with the previous seed detects
-        // repeats.
+        // One seed can fail the same check several times, once for each unexpected counter value. Failures are sorted by seed, so
+        // comparing with the previous seed avoids counting a seed twice.
         let mut last_seeds: BTreeMap<&str, u64> = BTreeMap::new();
         for failure in &self.failures {
             let is_new = last_seeds.insert(failure.check, failure.seed) != Some(failure.seed);
@@ -348,7 +349,7 @@ impl Batch {
     }
 }
 
-/// Merges a lowest seed and a run count into a map entry.
+/// Updates a map entry by keeping the lower of the two seeds and adding the run counts.
 fn add_runs<K: Ord>(entry: Entry<'_, K, (u64, u64)>, (first, runs): (u64, u64)) {
     entry.and_modify(|sum| *sum = (sum.0.min(first), sum.1 + runs)).or_insert((first, runs));
 }

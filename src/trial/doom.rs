@@ -1,10 +1,10 @@
 //! Finds the point of no return, after which a run's failure was inevitable.
 //!
-//! The search forks the run at several points in time, continues each fork with different randomness, and counts how many of these
-//! *futures* still fail.
+//! The search forks the run at several points in time, continues each fork with different random seeds, and counts how many of
+//! these continuations (*futures*) still fail.
 //!
-//! Invariant: all futures of one fork point share the same history. Scripted faults and pinned choices belong to the scenario, so
-//! they are the same in every future.
+//! Invariant: all continuations from one fork point share the same history. Scripted faults and pinned choices belong to the
+//! scenario, so they are the same in every continuation.
 
 use std::ops::ControlFlow;
 
@@ -18,12 +18,12 @@ use crate::time::{Duration, Instant};
 
 /// The number of intervals into which the time before the failure is divided.
 const MOMENTS: u64 = 12;
-/// The number of futures that may pass at a point where the failure still counts as inevitable.
+/// The maximum number of passing continuations at a fork point for the failure to still count as inevitable.
 const SPARED: u64 = 1;
-/// The maximum number of bisection steps, which narrows the point of no return down to a few simulator steps.
+/// The maximum number of bisection steps. This many bisections locate the point of no return to within a few simulator steps.
 const HALVINGS: u32 = 10;
 
-/// The number of failing futures at one fork point.
+/// The number of continuations from one fork point that fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DoomedMoment {
     pub at: Instant,
@@ -35,7 +35,7 @@ pub struct DoomedMoment {
 /// Shows how a run's failure became more likely over time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Doom {
-    /// The number of futures tried at each fork point.
+    /// The number of continuations tried at each fork point.
     pub futures: u64,
     /// The fork points in chronological order. The last fork point is at the time of the failure.
     pub moments: Vec<DoomedMoment>,
@@ -60,7 +60,8 @@ impl Frame {
         DoomedMoment { at: self.session.world().now(), step: self.session.world().next_step(), failing }
     }
 
-    /// Continues the run with `futures` different seeds and returns how many of them violate `check`.
+    /// Continues the run with the number of different seeds given by `futures`, and returns how many of the continuations violate
+    /// `check`.
     fn failing(&self, check: &str, futures: u64) -> u64 {
         let one = |seed| {
             let Self { mut session, mut checks } = self.clone();
@@ -77,8 +78,8 @@ impl Frame {
     }
 }
 
-/// Searches for the point of no return in the run with `seed`, trying `futures` futures at each fork point. Returns `None` if the
-/// run does not violate `check`.
+/// Searches for the point after which the run with `seed` inevitably violates `check`. `futures` is the number of continuations to
+/// try at each fork point. Returns `None` if the run does not violate `check`.
 #[must_use]
 pub fn doom(scenario: &Scenario, seed: u64, check: &str, futures: u64) -> Option<Doom> {
     doom_until(scenario, seed, check, futures, &mut |_| ControlFlow::Continue(()))
@@ -118,7 +119,8 @@ pub fn doom_until(
         let mut late = decided;
         let mut step = Step(0);
         for _ in 0..HALVINGS {
-            // All fork points have been reported by now, so the caller may not need a more precise result.
+            // All fork points have been reported by now, so allow the caller to cancel the bisection if it does not need a more
+            // precise result.
             if progress(&moments).is_break() {
                 break;
             }

@@ -20,7 +20,7 @@ pub struct Plan {
     pub shard: Shard,
 }
 
-/// A subset of a seed range, which consists of every `of`-th seed starting at the zero-based position `index`.
+/// A subset of a seed range. The range is divided round-robin into `of` shards, and `index` is the zero-based number of this shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shard {
     pub index: u64,
@@ -75,8 +75,8 @@ pub fn explore<R: Send>(plan: &Plan, run: impl Fn(u64) -> R + Sync, mut take: im
             let results = results.clone();
             let (next, is_stopped, run) = (&next, &is_stopped, &run);
             scope.spawn(move || {
-                // Check the flag before claiming a seed. Every claimed seed then runs, so stopping leaves no gap below the highest
-                // seed.
+                // Check the stop flag before taking the next seed from the shared counter. Every seed that is taken then runs, so
+                // stopping never skips a seed below the highest seed that ran.
                 while !is_stopped.load(Ordering::SeqCst) {
                     let number = next.fetch_add(1, Ordering::SeqCst);
                     if number >= plan.count() {

@@ -47,9 +47,9 @@ pub struct Outcome {
     /// check, if any.
     pub checks: Vec<CheckResult>,
     pub counts: Counts,
-    /// The number of acknowledged records that were lost in the first loss of the run.
+    /// The number of acknowledged records affected by the run's first data loss.
     pub lost_records: u64,
-    /// The number of duplicate records stored, beyond those that applications sent more than once.
+    /// The number of duplicate records in the logs, excluding records that an application itself sent more than once.
     pub stored_again: u64,
     /// The time that partitions spent without a consumer, for each consumer group.
     pub idle_times: Vec<IdleTime>,
@@ -66,7 +66,8 @@ pub struct Outcome {
     pub marks: Vec<&'static Mark>,
     /// One message for each counter that does not meet the expectation.
     pub miscounts: Vec<String>,
-    /// Warnings about the run, such as faults that had no effect, pinned choices that never came up, and checks that are at risk.
+    /// Warnings about the run. Examples include faults that had no effect, pinned choices that were never used, and checks that are
+    /// at risk of failing.
     pub warnings: Vec<String>,
 }
 
@@ -190,7 +191,7 @@ fn unmet_counts<'a>(scenario: &'a Scenario, counts: &'a Counts) -> impl Iterator
     unmet.map(|count| (count.count.as_str(), format!("{} is {}, expected {}", count.count, count.actual(counts), count.wanted())))
 }
 
-/// Returns the violations that the scenario does not expect. `explore` counts any run with such a violation as failed.
+/// Returns the violations that the scenario does not expect. `tribunal explore` counts any run with such a violation as failed.
 pub fn failures<'a>(scenario: &Scenario, checks: &'a [CheckResult]) -> impl Iterator<Item = &'a CheckResult> {
     let named = scenario.expectation().map(Expectation::named).unwrap_or_default();
     checks.iter().filter(move |check| check.decides && is_violated(check) && !named.contains(check.name))

@@ -6,8 +6,8 @@ use crate::check::{Account, CheckResult, Status};
 use crate::config::{Variant, Variants};
 use crate::scenario::Scenario;
 
-/// Reruns the scenario with each fix that the verdict suggests, and then with each historical behavior replaced by the current
-/// behavior. Settings that are already in effect are skipped.
+/// Reruns the scenario with each fix that the verdict suggests. If the scenario enables behaviors of older Kafka releases, also
+/// tries replacing each one with the current behavior. Settings that are already in effect are skipped.
 ///
 /// Returns the verdict with the first fix that prevents the loss, or with a note that no fix worked.
 #[must_use]
@@ -28,7 +28,7 @@ pub fn confirm(verdict: Verdict, violated: &CheckResult, scenario: &Scenario, se
     if verdict.suggestions().is_empty() && tried.is_empty() { verdict } else { verdict.kept_by_none(&tried) }
 }
 
-/// Returns a suggestion to use the current behavior for each historical behavior that the scenario enables.
+/// Returns one suggested fix for each older Kafka behavior that the scenario enables. Each fix switches to the current behavior.
 fn current_rules(scenario: &Scenario) -> Vec<Suggestion> {
     let replaced = Variants::ALL.iter().filter(|variant| scenario.variants.word(variant.name) != Some(variant.default));
     let suggestion = |variant: &Variant| {
@@ -40,18 +40,19 @@ fn current_rules(scenario: &Scenario) -> Vec<Suggestion> {
 
 fn is_in_force(scenario: &Scenario, setting: &str) -> bool {
     changed(scenario, &[setting.to_owned()]).is_some_and(|changed| {
-        // The lists of settings always differ, so compare only the rest of the scenario.
+        // The two scenarios always have different `settings` lists, so compare only their other fields.
         let settings = scenario.settings.clone();
         Scenario { settings, ..changed } == *scenario
     })
 }
 
-/// Returns whether the verdict's producer loses no acknowledged records with these settings. If the verdict concerns no producer,
-/// returns whether the violated check now passes.
+/// Reruns the scenario with `settings`, and returns whether the producer named in the verdict loses no acknowledged records. If the
+/// verdict names no producer, returns whether the violated check now passes.
 fn keeps(scenario: &Scenario, seed: u64, settings: &[String], verdict: &Verdict, violated: &CheckResult) -> bool {
     let Some(changed) = changed(scenario, settings) else { return false };
     let outcome = Trial::of(&changed).keep_trace(false).with_client_summary().run(seed);
-    // Different settings change the run, so another producer may now lose records. Only the verdict's producer matters here.
+    // Different settings change the run, so another producer may now lose records. Only the producer named in the verdict matters
+    // here.
     match verdict.producer() {
         Some(producer) => outcome.account.as_ref().is_some_and(|account| !has_lost(account, producer)),
         None => !outcome.checks.iter().any(|check| check.name == violated.name && check.status == Status::Violated),

@@ -1,7 +1,8 @@
 //! Lists the faults that can be injected at a given step of a run, and applies them to the scenario.
 //!
-//! A fork is the original scenario plus one fault or pinned choice, run again from the start. Both runs have the same events up to
-//! the fork step, because random choices are independent of each other (see [`choice`](crate::choice)).
+//! A *fork* adds one fault or pinned choice to the original scenario and runs it again from the start. The fork and the original
+//! run have the same events up to the selected step, because random choices are independent of each other (see
+//! [`choice`](crate::choice)).
 
 use crate::choice::{ChoiceKind, Pin, Subject};
 use crate::config::Profile;
@@ -12,7 +13,7 @@ use crate::time::Duration;
 use crate::trace::View;
 use crate::trace::view::ProcessState;
 
-/// The number of later events to search for a message that the selected step caused.
+/// The number of subsequent events to search when looking for a message that the selected step caused.
 const AHEAD: usize = 300;
 
 /// A process or message into which a fault can be injected.
@@ -53,8 +54,8 @@ impl Argument {
     }
 }
 
-/// Returns the possible fault targets for the event at `step`: the event's process, any message that caused the event or was sent
-/// because of it, and that message's sender and receiver. The simulator itself is never a target.
+/// Returns the possible fault targets for the event at `step`. The targets are the event's process, any message that caused or
+/// resulted from the event, and that message's sender and receiver. The simulator itself is never a target.
 #[must_use]
 pub fn targets(events: &[Event], step: Step) -> Vec<Target> {
     let Some(event) = event_at(events, step) else { return Vec::new() };
@@ -67,7 +68,8 @@ pub fn targets(events: &[Event], step: Step) -> Vec<Target> {
     let index = usize::try_from(step.0).unwrap_or(usize::MAX);
     let later = events.get(index..).unwrap_or(&[]).iter().take(AHEAD);
     let sends = |event: &&Event| matches!(event.fact, Fact::Network(NetworkFact::MessageSent { .. }));
-    // The candidates are the message itself, the message that the event responds to, and the first message that the event sends.
+    // For a network event, the target is the message that the event concerns. For any other event, the targets are the first
+    // message that the event caused and the message that caused the event.
     let arrived = |step: Step| match event_at(events, step).map(|event| &event.fact) {
         Some(Fact::Network(NetworkFact::MessageDelivered { sent, .. })) => Some(*sent),
         _ => None,
@@ -127,7 +129,7 @@ pub fn changes(scenario: &Scenario, events: &[Event], names: &Names, view: &View
 fn of_process(scenario: &Scenario, names: &Names, view: &View, process: ProcessId) -> Vec<Change> {
     let name = names.process(process);
     let state = view.process(process).map(|known| known.state).unwrap_or_default();
-    // Inject the fault after all events at this instant, so that both runs are identical up to this point.
+    // Inject the fault after all events at this instant, so that the forked run matches the original run up to this point.
     let at = time_text(Duration(view.at().plus(Duration(1)).0));
     let fault =
         |text: &str, fault: String| Change { text: text.to_owned(), argument: Argument::Fault(format!("at = \"{at}\", {fault}")) };
@@ -211,14 +213,14 @@ fn of_answer(events: &[Event], names: &Names, sent: Step) -> Vec<Change> {
     let client = if message.is_response { *to } else { event.process };
     let api = ANSWERED_APIS.iter().find(|(_, number)| *number == message.api as u8);
     let (Some((api, _)), ProcessId::Client(_)) = (api, client) else { return Vec::new() };
-    // A response's origin is the step at which its request was sent.
+    // The `origin` field of a response's event holds the step at which the request was sent.
     let Some(request) = event_at(events, if message.is_response { event.trail.origin } else { sent }) else { return Vec::new() };
     let is_same_api = |step: Step| {
         matches!(event_at(events, step).map(|event| (event.process, &event.fact)),
             Some((process, Fact::Network(NetworkFact::MessageSent { message: other, .. })))
                 if process == client && (other.api, other.is_response) == (message.api, false))
     };
-    // The fault counts requests in the order in which brokers receive them, starting just after this request was sent.
+    // The response fault starts just after this request was sent, and counts requests in the order in which brokers receive them.
     let at = request.at.plus(Duration(1));
     let later = events.get(usize::try_from(request.step.0).unwrap_or(usize::MAX)..).unwrap_or(&[]).iter();
     let mut read = later.filter(|event| event.at >= at).filter_map(|event| match event.fact {

@@ -71,7 +71,8 @@ struct Search<'s> {
     wanted: Dependency,
     nodes: usize,
     edges: &'s [Edge],
-    /// The components of the graph without real-time edges, whose cycles have already been reported.
+    /// The strongly connected components of the graph when real-time edges are excluded. The cycles in these components have
+    /// already been reported.
     known: Option<&'s [u32]>,
 }
 

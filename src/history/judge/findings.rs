@@ -34,7 +34,7 @@ impl<'h> Findings<'h> {
         self.policy.standing(anomaly, key)
     }
 
-    /// Records that a case was checked in which this anomaly could have occurred.
+    /// Counts one checked case in which the given anomaly could have occurred.
     pub(super) fn count_case(&mut self, anomaly: &str) {
         let index = ANOMALIES.iter().position(|kind| kind.name == anomaly);
         if let Some(cases) = index.and_then(|index| self.cases.get_mut(index)) {
@@ -59,8 +59,8 @@ impl<'h> Findings<'h> {
         }
     }
 
-    /// Returns the anomalies that were found, with the most severe violations first, and the names of the anomalies that the
-    /// history could not test.
+    /// Returns the anomalies that were found, most severe first. Also returns the names of the anomalies that could not be tested
+    /// with this history.
     pub(super) fn finish(mut self) -> (Vec<Anomaly>, Vec<&'static str>) {
         let rank = |name: &str| ANOMALIES.iter().position(|kind| kind.name == name);
         self.found.sort_by(|left, right| (&left.standing, rank(left.name)).cmp(&(&right.standing, rank(right.name))));

@@ -74,7 +74,7 @@ pub fn judge(history: &History, options: JudgeOptions) -> Judgement {
     cycles::judge(&values, &mut findings, options.write_order);
     let (anomalies, untested) = findings.finish();
     let counts = count(history);
-    // If nothing was read, every record is unseen, which says nothing about the cluster.
+    // If no consumer read anything, every record counts as unseen, but that does not indicate a problem in the cluster.
     let counts_as_bad = |anomaly: &Anomaly| anomaly.standing == Standing::Bad && (counts.read > 0 || anomaly.name != UNSEEN);
     let validity = if anomalies.iter().any(counts_as_bad) {
         Validity::Invalid
@@ -151,7 +151,7 @@ fn judge_reads(values: &Values<'_>, findings: &mut Findings<'_>) {
             findings.count_case(PRECOMMITTED_READ);
         }
         let read = || values.actions(number).filter(|(action, _)| action.is_read).map(|(_, value)| value);
-        // Report each operation once, regardless of how many of its own records it read.
+        // Report each operation only once, even if it read several records that it wrote itself.
         if let Some(own) = read().find(|value| values.writer(*value) == Some(number)) {
             let text = || format!("{} read its own uncommitted {}", values.client(number), values.text(own));
             findings.add(PRECOMMITTED_READ, Some(values.key(own)), text);
@@ -174,7 +174,7 @@ fn judge_reads(values: &Values<'_>, findings: &mut Findings<'_>) {
 
 /// Checks for lost and unseen records.
 fn judge_losses(values: &Values<'_>, findings: &mut Findings<'_>) {
-    // For each key, find the highest index that an `:ok` operation has read.
+    // For each partition, find the furthest position in the version order that an `:ok` operation has read.
     let mut bounds: Vec<Option<usize>> = vec![None; values.history.keys.len()];
     for value in values.all().filter(|value| values.is_read(*value)) {
         if let (Some((first, _)), Some(bound)) = (values.bounds(value), bounds.get_mut(values.key(value).0 as usize)) {

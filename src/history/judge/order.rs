@@ -11,7 +11,7 @@ use super::policy::{
 use super::values::{ValueId, Values};
 use crate::history::{Function, Key, Operation, OperationOutcome};
 
-/// The last record that each process read or sent for each key.
+/// The last record that each Jepsen process read from or sent to each partition.
 type LastRecords = BTreeMap<(i64, Key), Seen>;
 
 /// A value and the offset at which a client observed it.
@@ -34,7 +34,7 @@ pub(super) fn judge(values: &Values<'_>, findings: &mut Findings<'_>) {
     for (number, operation) in values.history.operations.iter().enumerate() {
         if matches!(operation.function, Function::Assign | Function::Subscribe) {
             if operation.outcome != OperationOutcome::Fail {
-                // Jepsen also resets its tracking of sends on each assignment.
+                // Jepsen's checker also forgets a process's last sent records whenever its assignment changes.
                 forget_others(&mut read, operation);
                 forget_others(&mut sent, operation);
             }
@@ -49,16 +49,16 @@ pub(super) fn judge(values: &Values<'_>, findings: &mut Findings<'_>) {
     }
 }
 
-/// Returns the records that an operation read or sent, grouped by key.
+/// Returns the records that an operation read or sent, grouped by partition.
 fn by_key(values: &Values<'_>, operation: usize, is_read: bool) -> Vec<Vec<Seen>> {
     let wanted = values.actions(operation).filter(|(action, _)| action.is_read == is_read);
     let mut all: Vec<(Key, Seen)> = wanted.map(|(action, value)| (action.key, Seen { value, offset: action.offset })).collect();
-    // The sort is stable, so the records for each key keep their order.
+    // The sort is stable, so the records of each partition keep their order.
     all.sort_by_key(|(key, _)| *key);
     all.chunk_by(|left, right| left.0 == right.0).map(|of_key| of_key.iter().map(|(_, seen)| *seen).collect()).collect()
 }
 
-/// Discards a process's last records for all keys that are not in its new assignment.
+/// Forgets the last record that a process observed in each partition that is no longer assigned to the process.
 fn forget_others(last: &mut LastRecords, operation: &Operation) {
     let process = operation.process;
     let known = last.range((process, Key(0))..=(process, Key(u32::MAX)));
@@ -115,11 +115,11 @@ fn judge_sends(values: &Values<'_>, findings: &mut Findings<'_>, number: usize, 
     }
 }
 
-/// Returns the indexes of both records in the version order, or `None` if either record has no index.
+/// Returns the positions of the two records of `pair` in Jepsen's version order, or `None` if either record has no position.
 fn places(values: &Values<'_>, findings: &Findings<'_>, pair: Pair) -> Option<(usize, usize)> {
     let is_copy = [pair.before, pair.after].iter().any(|seen| values.places(seen.value) > 1);
-    // A duplicated record has only one index in Jepsen's version order, so its other occurrence appears to be out of order. If
-    // duplicates are allowed, use the offset at which each occurrence was observed instead.
+    // A duplicated record has only one position in Jepsen's version order, so the record's second occurrence appears to be out of
+    // order. If duplicates are allowed, use the offset at which each occurrence was observed instead.
     let is_exact = is_copy && findings.standing(DUPLICATE, Some(values.key(pair.after.value))) != Standing::Bad;
     let place = |seen: Seen| match seen.offset.filter(|_| is_exact) {
         Some(offset) => values.index_at(values.key(seen.value), offset),

@@ -40,9 +40,9 @@ pub(super) const CYCLE_REALTIME: &str = "G1c-realtime";
 
 /// All anomalies that the checker detects, starting with the most severe.
 ///
-/// Jepsen also reports `G0-process` and `G1c-process`. The `-realtime` anomalies include these, because a process runs only one
-/// operation at a time. Jepsen has further names for cycles that it cannot classify before a timeout, but this checker classifies
-/// every cycle.
+/// Jepsen also reports `G0-process` and `G1c-process`. This checker reports those cycles as `-realtime` anomalies, because a
+/// process runs only one operation at a time. Jepsen has further names for cycles that it cannot classify before a timeout, but
+/// this checker classifies every cycle.
 pub const ANOMALIES: &[AnomalyKind] = &[
     kind(
         LOST_WRITE,
@@ -103,7 +103,7 @@ pub enum Standing {
     Bad,
     /// Kafka allows the anomaly, for the given reason.
     Allowed(&'static str),
-    /// The history states that the run's configuration does not rule out the anomaly, for the given reason.
+    /// The anomaly is allowed because the run's configuration does not prevent it. The string is the reason that the history gives.
     NotPromised(String),
 }
 
@@ -120,7 +120,7 @@ impl<'h> Policy<'h> {
         Self { history, is_subscribing, uses_write_order }
     }
 
-    /// Classifies an anomaly found in the partition `key`. Cycles have no key.
+    /// Classifies an anomaly found in the partition `key`. For a dependency cycle, `key` is `None`.
     pub(super) fn standing(&self, anomaly: &str, key: Option<Key>) -> Standing {
         let of_key = |keys: &Option<Vec<Key>>| keys.as_ref().is_none_or(|keys| key.is_some_and(|key| keys.contains(&key)));
         let named = self.history.unpromised.iter().filter(|unpromised| unpromised.anomaly == anomaly);

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use crate::history::{Action, History, Key, Operation, OperationOutcome, Scalar};
 
-/// The id of a value. Equal values with the same key share an id.
+/// The ID of a record value. Equal values in the same partition share an ID.
 pub(super) type ValueId = u32;
 
 const NONE: u32 = u32::MAX;
@@ -19,14 +19,14 @@ pub(super) struct Values<'h> {
     /// The index in `ids` of each operation's first action.
     starts: Vec<u32>,
     facts: Vec<ValueFacts>,
-    /// Whether each operation committed, meaning that it was acknowledged or one of its values was read. Transactions are atomic,
-    /// so reading one value proves that all of the values were committed.
+    /// Whether each operation committed. An operation counts as committed if it was acknowledged or if a consumer read any value
+    /// that it wrote. Transactions are atomic, so reading one value proves that the whole transaction committed.
     committed: Vec<bool>,
-    /// Every value observed at every offset, sorted by key, offset and value.
+    /// Every value observed at every offset, sorted by partition, offset and value.
     pub(super) log: Vec<Stored>,
     /// One value per observed offset, sorted by partition and offset. An *index* is a position in this list.
     pub(super) slots: Vec<Stored>,
-    /// For each slot, the number of earlier slots whose records were removed by retention, compaction or deletion.
+    /// For each entry in `slots`, the number of earlier entries whose records were removed by retention, compaction or deletion.
     removed_before: Vec<u32>,
 }
 
@@ -46,9 +46,9 @@ struct ValueFacts {
     writer: u32,
     /// The first `:ok` operation that read the value.
     reader: u32,
-    /// The value's index in the version order.
+    /// The value's position in Jepsen's version order.
     index: u32,
-    /// The lowest index at which the value was observed. `last` holds the highest index.
+    /// The lowest position in `slots` at which the value was observed. The `last` field holds the highest position.
     first: u32,
     last: u32,
     /// The number of offsets at which the value was observed.
@@ -132,8 +132,8 @@ impl<'h> Values<'h> {
             self.slots.extend(at_offset.first());
             for (position, stored) in at_offset.iter().enumerate() {
                 let Some(facts) = self.facts.get_mut(stored.value as usize) else { continue };
-                // Only one value per offset is in the version order. A value with several offsets takes the index of its last
-                // offset.
+                // Jepsen's version order contains only one value per offset. A value that was observed at several offsets is
+                // ordered by its last offset.
                 if position == 0 {
                     facts.index = index;
                 }
@@ -197,7 +197,7 @@ impl<'h> Values<'h> {
         self.facts(value).and_then(|facts| place(facts.index))
     }
 
-    /// Returns the index of an offset in the version order.
+    /// Returns the position of an offset in Jepsen's version order.
     pub(super) fn index_at(&self, key: Key, offset: u64) -> Option<usize> {
         self.slots.binary_search_by_key(&(key, offset), |slot| (slot.key, slot.offset)).ok()
     }
@@ -207,7 +207,7 @@ impl<'h> Values<'h> {
         self.bounds(value).and_then(|(_, last)| self.slots.get(last)).map(|slot| slot.offset)
     }
 
-    /// Returns the lowest and highest indexes at which the value was observed.
+    /// Returns the lowest and highest positions in `slots` at which the value was observed.
     pub(super) fn bounds(&self, value: ValueId) -> Option<(usize, usize)> {
         self.facts(value).and_then(|facts| Some((place(facts.first)?, place(facts.last)?)))
     }

@@ -17,7 +17,8 @@ pub(super) struct Hidden {
     records: BTreeSet<(TopicPartition, Offset, LeaderEpoch)>,
     /// The records that the log cleaner removed because their transactions were aborted.
     cleaned: BTreeSet<(TopicPartition, Offset)>,
-    /// The transaction markers. The view stores only one marker per offset, but two leaders may have written to the same offset.
+    /// The locations of all transaction markers. Two leaders may have written markers at the same offset, but `View` stores only
+    /// one marker per offset.
     markers: BTreeSet<(TopicPartition, Offset, LeaderEpoch)>,
     partitions: BTreeMap<TopicId, u32>,
 }
@@ -82,7 +83,7 @@ impl Hidden {
         self.records.contains(&(partition, offset, epoch)) || self.cleaned.contains(&(partition, offset))
     }
 
-    /// Returns every partition that the named topics have at any point in the run.
+    /// Returns every partition of the given topics that exists at any point in the run.
     pub(super) fn partitions_of(&self, topics: &[String], names: &Names) -> Vec<TopicPartition> {
         let named = self.partitions.iter().filter(|(topic, _)| topics.iter().any(|name| *name == names.topic(**topic)));
         named.flat_map(|(topic, count)| (0..*count).map(|index| TopicPartition::new(*topic, PartitionIndex(index)))).collect()
@@ -110,7 +111,7 @@ impl Recorder<'_> {
         view.partitions().filter(is_data).collect()
     }
 
-    /// Adds a final read, from the beginning, of every partition that has a leader.
+    /// Adds a final read to the history, which consumes every partition that has a leader from the beginning.
     pub(super) fn read_all(&mut self, view: &View, end: Moment) {
         let mut polls = Vec::new();
         let mut keys = Vec::new();
@@ -181,7 +182,7 @@ impl Recorder<'_> {
             let unpromised = all.map(|anomaly| Unpromised { anomaly, why: why.to_owned(), keys: keys.clone() });
             self.history.unpromised.extend(unpromised);
         };
-        // A check that the scenario explicitly expects to pass counts as a guarantee.
+        // If the scenario explicitly expects a check to pass, treat the checked property as guaranteed.
         let expects = |checks: &[&str]| checks.iter().any(|check| named.contains(*check));
         let lossy = match (unclean_leader_election, copies_unbounded) {
             (true, _) => Some("unclean.leader.election.enable=true: committed records may be lost"),

@@ -1,11 +1,12 @@
 //! Builds the history of a run from its events.
 //!
-//! A Jepsen process runs one operation at a time, but a producer can have many sends in flight. Each client therefore maps to one
-//! process per concurrent call. A process whose operation ends with an unknown outcome is never reused.
+//! A Jepsen process runs one operation at a time, but a producer can have many sends in flight. Each client therefore uses a
+//! separate Jepsen process for each concurrent call. A process whose operation ends with an unknown outcome is never reused.
 //!
-//! An acknowledged send is `:ok`, a send that was rejected on its only attempt is `:fail`, and any other send is `:info`. An
-//! acknowledgment with acks=1 does not guarantee durability, and the history is annotated accordingly. If acks=all producers write
-//! to the same partition, acks=1 sends are recorded as `:info` instead, so that the acks=all records can still be checked.
+//! An acknowledged send is recorded as `:ok`. A send that was rejected on its only attempt is recorded as `:fail`, and any other
+//! send is recorded as `:info`. An acknowledgment with acks=1 does not guarantee durability, and the history is annotated
+//! accordingly. If acks=all producers write to the same partition, acks=1 sends are recorded as `:info` instead, so that the
+//! acks=all records can still be checked.
 //!
 //! Concurrent sends that are stored out of order are merged into one operation, because Jepsen compares the order of sends only
 //! within a process.
@@ -14,8 +15,8 @@
 //! records that no consumer reached could not be checked. The final read sees the leader's log as a `read_committed` consumer
 //! would.
 //!
-//! Invariant: an operation contains only information that its client could observe. Records removed by retention and compaction,
-//! and anomalies that the configuration allows, are stored as separate annotations.
+//! Invariant: an operation contains only information that its client could observe. Separate annotations list the records that
+//! retention and compaction removed and the anomalies that the configuration allows.
 
 mod ends;
 mod overtaken;
@@ -260,16 +261,16 @@ impl Recorder<'_> {
         self.history.operations.push(Operation { client, ..operation });
     }
 
-    /// Records a completed poll. The trace does not show when a poll starts, so the poll is assumed to start when the consumer's
-    /// previous operation completed.
+    /// Records a completed poll. The trace does not show when a poll starts, so the start time is assumed to be the end of the
+    /// consumer's previous operation.
     fn poll(&mut self, event: &Event, poll: &PollFacts) {
         let (client, completed) = (event.process, moment(event, Phase::Completed));
         let key = self.key(poll.partition);
         let reads_committed = self.promises.read_committed.contains(&client);
         let mut actions = Vec::with_capacity(poll.records.len());
         for record in &poll.records {
-            // Jepsen's checker assumes `read_committed` consumers. For other consumers, omit the records of open and aborted
-            // transactions, which they are allowed to see.
+            // Jepsen's checker assumes `read_committed` consumers. A `read_uncommitted` consumer is allowed to see the records of
+            // open and aborted transactions, so omit those records from the history.
             if reads_committed || !self.hidden.contains(poll.partition, record.offset, record.leader_epoch) {
                 let value = Scalar::Number(self.values.read(poll.partition, record.offset, record.digest));
                 actions.push(Action { is_read: true, key, value, offset: Some(record.offset.0) });
@@ -292,7 +293,8 @@ impl Recorder<'_> {
         self.history.operations.push(operation);
     }
 
-    /// Records a seek by the application as an assignment, because Jepsen's clients have no other way to change position.
+    /// Records an application's seek as an `:assign` operation, because Jepsen's clients have no other way to change their
+    /// position.
     fn set_position(&mut self, event: &Event, partition: TopicPartition, why: PositionReason) {
         let key = self.key(partition);
         let consumer = self.consumer(event.process, moment(event, Phase::Released));

@@ -1,4 +1,4 @@
-//! Handles sends that were overtaken by a later send from the same producer.
+//! Handles records that were stored after a record that the same producer sent later.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,8 @@ impl Recorder<'_> {
             }
         }
         for (earlier, later) in joined {
-            // Use a new process, because the first send's process may have been reused before the second send completed.
+            // Allocate a new Jepsen process, because the process of the first send may have been reused before the second send
+            // completed.
             let process = self.new_process();
             let Some(second) = self.history.operations.get_mut(later) else { continue };
             let (actions, completed) = (std::mem::take(&mut second.actions), second.completed);

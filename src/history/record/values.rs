@@ -12,7 +12,8 @@ use crate::ids::{Digest, Offset, ProcessId, SendId, TopicPartition};
 pub(super) struct Values {
     /// The final destination partition of each sent record, indexed by record number.
     sent: Vec<TopicPartition>,
-    /// The record numbers for each producer and `SendId`. There can be several, because send ids start again at 1 after a restart.
+    /// The record numbers for each producer and `SendId`. One `SendId` can map to several records, because send IDs start again at
+    /// 1 after the producer restarts.
     by_send: BTreeMap<(ProcessId, SendId), Vec<usize>>,
     /// The number of entries in `by_send` that have already been looked up, per producer and `SendId`.
     asked: BTreeMap<(ProcessId, SendId), usize>,
@@ -28,7 +29,7 @@ pub(super) struct Values {
 #[derive(Default)]
 struct Equal {
     numbers: Vec<usize>,
-    /// An index into `numbers` below which every record has been matched to an offset.
+    /// An index into `numbers`. Every record before this index has been matched to an offset.
     next: usize,
 }
 
@@ -82,7 +83,7 @@ impl Values {
         Some((*self.sent.get(number)?, value_of(number)))
     }
 
-    /// Returns the history value of a consumed record.
+    /// Returns the value that identifies a consumed record in the history.
     pub(super) fn read(&mut self, partition: TopicPartition, offset: Offset, digest: Digest) -> i64 {
         let place = (partition, offset, digest);
         if let Some(number) = self.placed.get(&place) {
@@ -92,7 +93,7 @@ impl Values {
         while equal.numbers.get(equal.next).is_some_and(|number| self.is_placed.get(*number) == Some(&true)) {
             equal.next += 1;
         }
-        // If every identical record already has an offset, this record is a duplicate of one of them.
+        // If all identical records have already been matched to other offsets, the consumed record is a duplicate.
         let number = equal.numbers.get(equal.next).or(equal.numbers.last()).copied().unwrap_or_else(|| {
             self.foreign += 1;
             self.foreign - 1

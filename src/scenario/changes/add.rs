@@ -28,7 +28,7 @@ impl Scenario {
         fault(&item.table(&FAULT)?, &NamesInScope::of(self))?;
         let mut block = String::from("[[faults]]\n");
         for entry in item.entries()? {
-            // Copy the value verbatim. Reformatting it could change its spelling, and therefore the hash of the run.
+            // Copy the TOML value verbatim. Reformatting the value could change the scenario text, and therefore the trace hash.
             let written = inline.get(entry.item.span.clone()).unwrap_or_default();
             writeln!(block, "{} = {written}", entry.item.key).expect("writing to a String cannot fail");
         }
@@ -59,10 +59,10 @@ impl Scenario {
         self.with_general("seed", &format!("{seed:#x}"))
     }
 
-    /// Returns a copy of the scenario with its settings written into its text, so that the text alone reproduces the run.
+    /// Returns a copy of the scenario with its `--set` overrides written into its text, so that the text alone reproduces the run.
     ///
-    /// Each setting becomes a `[[vary]]` entry with a single value, because `[[vary]]` uses the same syntax as `--set`. A Kafka key
-    /// would otherwise belong in a `config` table, which may be missing or shared.
+    /// Each override becomes a `[[vary]]` entry with a single value, because `[[vary]]` uses the same syntax as `--set`. Otherwise,
+    /// a Kafka configuration key would have to go into a `config` table, which may be missing or shared.
     pub fn with_settings_in_text(&self) -> Result<Self, ScenarioError> {
         let mut scenario = Self { settings: Vec::new(), ..self.clone() };
         for (index, (key, value)) in self.settings.iter().enumerate() {
@@ -92,8 +92,8 @@ impl Scenario {
     fn with_block(&self, list: &str, block: &str) -> Result<Self, ScenarioError> {
         let line = if self.text.ends_with('\n') { "" } else { "\n" };
         let text = format!("{}{line}\n{block}", self.text);
-        // The text was valid TOML before. A syntax error therefore means that the file uses an inline list such as
-        // `faults = [ … ]`, which TOML does not allow to be extended.
+        // The text was valid TOML before the entry was appended. A syntax error therefore means that the file uses an inline list
+        // such as `faults = [ … ]`, and TOML does not allow appending to an inline list.
         let help = || format!("to add an entry, rewrite the inline list as [[{list}]] tables");
         parse(SourceText::new(&self.file, &text)).map_err(|error| error.help(help()))?;
         read_with(&text, &self.file, &self.settings)

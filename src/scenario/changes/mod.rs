@@ -1,4 +1,4 @@
-//! Changes that are applied on top of a scenario file: `--set`, `--fault`, `--choose` and the settings of the scenario's alternatives.
+//! Changes that are applied on top of a scenario file: `--set`, `--fault`, `--choose` and the settings in `[[rules]]`.
 
 pub(super) mod add;
 pub(super) mod overlay;

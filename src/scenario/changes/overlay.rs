@@ -18,7 +18,7 @@ use crate::time::Duration;
 pub(in crate::scenario) struct TableOverlay<'t, 'a> {
     spec: &'static TableSpec,
     table: Option<&'t ReadTable<'a>>,
-    /// The prefix of the table's keys in settings, such as `processing.`.
+    /// The prefix that identifies this table's keys in `--set` options, such as `processing.`.
     prefix: &'static str,
     settings: &'t [Given<'t>],
 }
@@ -85,9 +85,9 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
     }
 }
 
-/// Describes which keys of a client or a topic can be overridden by settings. These are selected scenario keys, the keys of one
-/// nested table, and Kafka's configuration keys. Names, topics and groups are excluded, because changing them would produce a
-/// different scenario.
+/// Describes which keys of a client or a topic `--set` can override. The allowed keys are selected scenario keys, the keys of one
+/// nested table, and Kafka's configuration keys. Names, topics and groups cannot be overridden, because changing them would produce
+/// a different scenario.
 pub(in crate::scenario) struct Settable {
     /// The first component of a setting's key, such as `producer`.
     pub word: &'static str,
@@ -100,7 +100,7 @@ pub(in crate::scenario) struct Settable {
     pub kafkas: &'static [(&'static str, &'static str)],
 }
 
-/// The settings of a client or a topic, grouped by the kind of key.
+/// The `--set` overrides for a client or a topic, grouped by the kind of key that they override.
 pub(in crate::scenario) struct SortedSettings<'a> {
     pub own: Vec<Given<'a>>,
     pub within: Vec<Given<'a>>,
@@ -122,7 +122,8 @@ impl Settable {
 
     /// Returns whether a setting refers to a key of `spec` rather than to a Kafka key.
     fn is_own(&self, given: &Given<'_>) -> bool {
-        // Kafka keys are nested under `config` in the file, but not in settings. `check` reports the extra prefix.
+        // Kafka configuration keys are nested under `config` in the file, but not in `--set` options. The `check` method reports an
+        // unnecessary `config.` prefix as an error.
         let key = given.key.strip_prefix("config.").map_or(given.key.as_str(), |_| "config");
         self.spec.keys.iter().any(|own| own.name == key)
     }
@@ -154,8 +155,8 @@ fn is_settable(shape: Shape) -> bool {
     !matches!(shape, Shape::Table(_) | Shape::Tables(_) | Shape::Config(_) | Shape::Settings | Shape::Counts | Shape::Times)
 }
 
-/// Parses the value of a setting as if it appeared in the file. Strings are unquoted in settings, so the value is treated as a
-/// string unless `shape` requires another type.
+/// Parses the value of a `--set` option as if it appeared in the file. `--set` does not require quotes around strings, so the value
+/// is treated as a string unless `shape` requires another type.
 fn as_written<T>(given: &Given<'_>, shape: Shape, read: impl FnOnce(&KeyItem<'_>) -> Read<T>) -> Read<T> {
     let text = DeValue::String(Cow::Borrowed(given.value.as_str()));
     let parsed = DeValue::parse(&given.value).ok().map(toml::Spanned::into_inner);

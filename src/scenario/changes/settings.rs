@@ -1,5 +1,5 @@
-//! Parses the settings that override a scenario's text (`--set`, and `set` in `[[rules]]`), and the `config` tables that contain
-//! Kafka keys. Both are validated in the same way.
+//! Parses `config` tables of Kafka configuration keys, and the settings that override a scenario's text (`--set`, and `set` in
+//! `[[rules]]`). The tables and the settings are validated in the same way.
 
 use std::ops::Range;
 
@@ -16,7 +16,7 @@ use crate::scenario::reader::client_names::COUNT_MAX;
 #[derive(Clone, Debug)]
 pub(in crate::scenario) struct Given<'a> {
     pub source: SourceText<'a>,
-    /// The Kafka key, or the full key of a setting.
+    /// A Kafka configuration key, or the full key of a `--set` option.
     pub key: String,
     pub value: String,
     pub key_span: Range<usize>,
@@ -48,7 +48,7 @@ impl<'a> Given<'a> {
         self.source.mistake(&self.value_span, message)
     }
 
-    /// Returns a copy with a different key.
+    /// Returns a copy of this key-value pair with a different key.
     pub(in crate::scenario) fn named(&self, key: &str) -> Self {
         Self { key: key.to_owned(), ..self.clone() }
     }
@@ -98,7 +98,7 @@ impl<'a> Settings<'a> {
         self.all.is_empty()
     }
 
-    /// Returns the settings for one configuration. `name` is empty for the server configuration.
+    /// Returns the settings that apply to one topic or client, or to the servers. `name` is empty for the server configuration.
     pub(in crate::scenario) fn of(&self, owner: Owner, name: &str) -> Vec<Given<'a>> {
         let part = SettingPart::Config(owner, name.to_owned());
         self.all.iter().filter(|(whose, _)| *whose == part).map(|(_, given)| given.clone()).collect()
@@ -116,8 +116,8 @@ impl<'a> Settings<'a> {
     }
 }
 
-/// Returns the value of `key` in each table of `list`. For a table with a `count`, the result also includes the name of each
-/// client.
+/// Returns the value of `key` in each table of `list`. If a table defines several clients with `count`, the result also includes
+/// the name of each client.
 fn names(root: &ReadTable<'_>, list: &str, key: &str) -> Vec<String> {
     // Errors in these tables are reported later, when the tables are parsed.
     let tables = root.get(list).and_then(|item| item.items().ok()).unwrap_or_default();
@@ -226,8 +226,8 @@ impl Configured<'_> {
     }
 }
 
-/// Applies a `config` table and then its settings. `set` receives the modeled keys, and `set_default` receives the topic defaults
-/// that are given by their broker-level names.
+/// Applies a `config` table and then the settings that override it. The `set` callback receives the keys that the simulator models.
+/// The `set_default` callback receives the topic defaults that are specified by their broker-level names.
 pub(in crate::scenario) fn configure<'a>(
     owner: Owner,
     config: Option<&KeyItem<'a>>,
@@ -240,7 +240,7 @@ pub(in crate::scenario) fn configure<'a>(
         given.push(Given::from_entry(entry)?);
     }
     let in_file = given.len();
-    // Settings are applied after the file, because the last value of a key wins.
+    // Apply the `--set` overrides after the values from the file, because the last value of a configuration key wins.
     given.extend(settings);
     let mut no_effect: Vec<String> = Vec::new();
     let mut defaults = Vec::new();

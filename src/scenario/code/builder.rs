@@ -12,8 +12,8 @@ use crate::scenario::parts::model::Scenario;
 use crate::scenario::reader::amount::time_text;
 use crate::time::Duration;
 
-/// Builds a [`Scenario`], which consists of a cluster, its clients and its faults. The defaults match the file format. The two keys
-/// that a file must specify default to three brokers and 10 s of simulated time.
+/// Builds a [`Scenario`], which consists of a cluster, its clients and its faults. The defaults match the file format. A scenario
+/// file must specify the number of brokers and the duration, but the builder defaults to three brokers and 10 s of simulated time.
 ///
 /// Processes, roles and events use the same syntax as in a scenario file, such as `b1`, `leader(orders-0)` and `p1 ack 2`. All
 /// validation happens in [`build`](Self::build).
@@ -106,8 +106,8 @@ impl ScenarioBuilder {
         self.with(|keys| keys.set_in("expect", "holds", vec![check]))
     }
 
-    /// Adds any other scenario keys, written in TOML. Tables are merged, lists are extended, and any other key takes its last
-    /// value.
+    /// Adds any other scenario keys, written in TOML. If a key is already set, tables are merged, lists are extended, and any other
+    /// value is replaced.
     pub fn toml(self, text: &str) -> Self {
         self.with(|keys| keys.toml("ScenarioBuilder::toml", text))
     }

@@ -15,7 +15,7 @@ pub(in crate::scenario) struct TableKeys {
 }
 
 impl TableKeys {
-    /// Sets a key. Tables are merged and lists are extended.
+    /// Sets a TOML key. If the key is already set, tables are merged and lists are extended.
     pub(in crate::scenario) fn set(mut self, key: &str, value: impl Into<Value>) -> Self {
         merge(&mut self.table, key.to_owned(), value.into());
         self
@@ -178,7 +178,7 @@ impl FaultBuilder {
         Self(self.0.set("after", event))
     }
 
-    /// Kills a process. All written data survives, even if it was not synced.
+    /// Kills a process. All data that the process has written survives, even if the data was not synced.
     pub fn crash(self, target: &str) -> Self {
         Self(self.0.set("crash", target))
     }
@@ -193,7 +193,7 @@ impl FaultBuilder {
         Self(self.0.set("shutdown", target))
     }
 
-    /// Restarts the processes this long after a crash, power failure or shutdown. By default, they are never restarted.
+    /// Sets the delay after which a crashed, powered-off or shut-down process restarts. By default, the process never restarts.
     pub fn restart_after(self, time: Duration) -> Self {
         Self(self.0.time("restart-after", time))
     }

@@ -14,7 +14,7 @@ pub(crate) fn run_text(text: &str) -> String {
     without_guide(&without_comments(text))
 }
 
-/// Removes the guide's tables from a text that contains no comments.
+/// Removes the `[[guide]]` tables from scenario text. The text must contain no comments.
 fn without_guide(text: &str) -> String {
     let (mut kept, mut rest) = (String::with_capacity(text.len()), text);
     // Track which table the following keys belong to. Before the first header, keys belong to the root table.
@@ -73,7 +73,7 @@ fn without_comments(text: &str) -> String {
     while let Some(letter) = rest.chars().next() {
         let part = match letter {
             '"' | '\'' => quoted(rest, letter),
-            // This `#` starts a comment, because the previous arm consumes strings whole.
+            // This `#` must start a comment, because the previous match arm consumes entire string literals.
             '#' => {
                 rest = rest.find('\n').and_then(|end| rest.get(end..)).unwrap_or_default();
                 continue;

@@ -7,11 +7,11 @@ use crate::scenario::error::Read;
 use crate::scenario::format::document::ReadTable;
 use crate::scenario::parts::model::Scenario;
 
-/// The maximum number of records that the loads of all producers may generate in total.
+/// The maximum total number of records that all producers may generate through their `load` tables.
 const RECORDS_MAX: u64 = 10_000_000;
 /// The maximum total size of the generated values across all replicas, in bytes.
 const BYTES_MAX: u64 = 4 << 30;
-/// The maximum number of guide stops. The limit exists because each question is evaluated at every event of a run.
+/// The maximum number of `[[guide]]` entries. The limit exists because each entry's question is evaluated at every event of a run.
 const MOMENTS_MAX: usize = 1_000;
 /// The maximum number of faults. The trace identifies a random fault by a 15-bit index.
 pub(crate) const FAULTS_MAX: usize = 0x8000;
@@ -35,7 +35,8 @@ pub(in crate::scenario) fn check(root: &ReadTable<'_>, scenario: &Scenario) -> R
     }
     if let Some(chaos) = &scenario.chaos {
         let faults = chaos.until.since(chaos.from).0 / chaos.every.0.max(1);
-        // `faults` is only the expected number. If a run reaches the limit, `Faults::may_add_random` stops generating faults.
+        // The value of `faults` is only an estimate. If a run does reach the limit, `Faults::may_add_random` prevents further
+        // random faults.
         if faults > FAULTS_MAX as u64 {
             let what = format!("[chaos] would generate about {faults} faults, but the limit is 32,768");
             return refuse("chaos", what, "increase `every`, or choose an earlier `until`");

@@ -90,7 +90,8 @@ fn kind(name: &str) -> Json {
 
 fn table(spec: &TableSpec) -> Json {
     let property = |key: &KeySpec| (key.name.to_owned(), described(key.doc, value(key.shape)));
-    // Editors suggest the keys of `properties`. A former name is valid, but must not be suggested.
+    // Editors suggest every key that is listed in `properties`. A deprecated key name is still valid, but editors must not suggest
+    // it.
     let former = |key: &KeySpec| {
         Some((format!("^{}$", key.former_name?), described(&format!("The former name of `{}`.", key.name), value(key.shape))))
     };

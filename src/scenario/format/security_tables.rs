@@ -2,7 +2,7 @@
 
 use crate::scenario::format::shape::{KeySpec, Shape, TableSpec, may, must};
 
-/// The shape of a list of ACLs. In a setting, the ACLs are written as one semicolon-separated string.
+/// The value type for a list of ACLs. In a `--set` option, the ACLs are written as one semicolon-separated string.
 const RIGHTS: Shape = Shape::Either(&[Shape::Text, Shape::List(&Shape::Text)]);
 
 /// The `user` key, which every kind of client table has.

@@ -1,4 +1,5 @@
-//! The shapes that values can have. Both the parser's type checks and the JSON Schema are derived from these shapes.
+//! The types of value that a scenario file can contain, which are called *shapes*. Both the parser's type checks and the JSON
+//! Schema are derived from these shapes.
 
 use toml::de::DeValue;
 
@@ -34,13 +35,13 @@ pub(in crate::scenario) enum Shape {
     Table(&'static TableSpec),
     Tables(&'static TableSpec),
     Either(&'static [Shape]),
-    /// A table of this owner's Kafka configuration keys. The values are strings, numbers or booleans.
+    /// A table of the Kafka configuration keys for the given `Owner`. The values are strings, numbers or booleans.
     Config(Owner),
     /// A table whose keys use the syntax of `--set`. The values are strings, numbers or booleans.
     Settings,
-    /// A table that maps the names of counts to comparisons such as `"<= 2"`.
+    /// A table that maps counter names to comparisons such as `"<= 2"`.
     Counts,
-    /// A table that maps the names of regions or clusters to times.
+    /// A table that maps the names of regions or clusters to durations.
     Times,
 }
 
@@ -86,7 +87,7 @@ pub(in crate::scenario) const fn must(name: &'static str, shape: Shape, doc: &'s
 }
 
 impl Shape {
-    /// Describes the shape for error messages.
+    /// Describes the expected type of value for error messages.
     pub(in crate::scenario) fn wanted(self) -> String {
         match self {
             Self::Text => "a string".to_owned(),
@@ -109,7 +110,8 @@ impl Shape {
         }
     }
 
-    /// Returns whether `value` has the TOML type of this shape. The result also selects the alternative of `Either` that applies.
+    /// Returns whether `value` has the TOML type that this `Shape` expects. This method also determines which alternative of
+    /// `Either` applies.
     pub(in crate::scenario) fn is_type_of(self, value: &DeValue<'_>) -> bool {
         match self {
             Self::Text | Self::Words(_) | Self::Time | Self::Shift | Self::Target => matches!(value, DeValue::String(_)),
@@ -123,7 +125,7 @@ impl Shape {
         }
     }
 
-    /// Returns an error if `item` does not have this shape. The keys of a table are checked later, when the table is opened.
+    /// Returns an error if `item` does not match this `Shape`. The keys of a table are checked later, when the table is opened.
     pub(in crate::scenario) fn check(self, item: &KeyItem<'_>) -> Read<()> {
         if !self.is_type_of(item.value) {
             return Err(item.wrong_type(&self.wanted()));
@@ -170,7 +172,7 @@ fn check_word(item: &KeyItem<'_>, words: &[&str]) -> Read<()> {
     let wrong = item.bad(format!("`{}` cannot be \"{text}\"", item.key));
     // For `4.3.0` the best suggestion is `4.3`, although `3.0` has a smaller edit distance.
     let beginning = words.iter().copied().filter(|word| text.starts_with(word)).max_by_key(|word| word.len());
-    // A similar number is not a likely correction.
+    // Do not suggest a number as a correction, because a number with similar digits is unlikely to be what the user meant.
     let alike = || nearest(text, words.iter().copied()).filter(|_| text.contains(char::is_alphabetic));
     let advice = match beginning.or_else(alike) {
         Some(word) => format!("did you mean \"{word}\"?"),

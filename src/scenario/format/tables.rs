@@ -1,5 +1,5 @@
-//! The tables of the scenario format and their keys. The parser rejects any other key, and the JSON Schema is generated from these
-//! definitions.
+//! The tables of the scenario format and their keys. The parser rejects any key that is not defined here, and the JSON Schema is
+//! generated from these definitions.
 
 use crate::config::{Owner, Release, Variants};
 use crate::ids::BrokerSet;

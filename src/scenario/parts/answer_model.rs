@@ -21,7 +21,7 @@ pub struct AnswerSpec {
     pub times: Option<u32>,
 }
 
-/// The effect of a response fault, which drops the response, delays it or replaces it with an error.
+/// The effect of a response fault. The response is dropped, delayed or replaced with an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AnswerHarm {
     /// The broker processes the request, and then the connection is closed without a response.

@@ -25,7 +25,7 @@ pub struct FaultSpec {
 #[derive(Clone, Debug, PartialEq)]
 pub enum When {
     At(Instant),
-    /// Fires after an event, with the given delay. The delay is at least 1 µs.
+    /// Fires the given delay after an event. The delay is at least 1 µs.
     After(Trigger, Duration),
 }
 
@@ -84,7 +84,7 @@ pub enum FaultAction {
         targets: Vec<Target>,
         kind: CrashKind,
     },
-    /// Starts controlled shutdowns. The fault's duration is the delay between each process stopping and its restart.
+    /// Starts a controlled shutdown of each target. The fault's duration is the time from when a process stops until it restarts.
     ShutDown {
         targets: Vec<Target>,
     },
@@ -92,7 +92,7 @@ pub enum FaultAction {
     RollingRestart {
         /// The servers, in the order in which they restart.
         targets: Vec<Target>,
-        /// The delay between one server and the next.
+        /// The delay between restarting one server and shutting down the next server.
         between: Duration,
     },
     /// Restarts processes that are down.
@@ -120,18 +120,18 @@ pub enum FaultAction {
     },
     /// Sends a command to the admin client. Only random faults use this action, because scenario files use `[[admin]]`.
     Order(Command),
-    /// Drops all messages between two sides.
+    /// Drops all messages between two sets of processes.
     Cut {
         from: Vec<Target>,
         to: Vec<Target>,
-        /// Whether to drop only the messages from the first side to the second side.
+        /// Whether to drop only the messages from the first set of processes to the second set.
         one_way: bool,
     },
-    /// Repeatedly cuts and restores the links between two sides.
+    /// Repeatedly breaks and restores the links between two sets of processes.
     Flap {
         from: Vec<Target>,
         to: Vec<Target>,
-        /// Whether to drop only the messages from the first side to the second side.
+        /// Whether to drop only the messages from the first set of processes to the second set.
         one_way: bool,
         /// The duration of each outage, which is also the time between outages.
         every: Duration,
@@ -234,7 +234,7 @@ pub enum Target {
     Role(Role),
 }
 
-/// A role, which is resolved using the latest committed metadata.
+/// A role, such as partition leader, which is resolved to processes using the latest committed metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Role {
     /// `leader(orders-0)` selects the partition's leader.
@@ -255,9 +255,10 @@ pub enum Role {
     Coordinator(String),
     /// `owner(g1 orders-0)` selects the group member that was most recently assigned the partition.
     Owner(String, String, PartitionIndex),
-    /// `members(g1)` selects the consumers of a group. The ID of a table with a `count` selects that table's consumers.
+    /// `members(g1)` selects the consumers of a group. If a table defines several consumers with `count`, the table's ID selects
+    /// all of those consumers.
     Clients(Vec<ProcessId>),
-    /// `west` or `region(west)` selects the processes in a region or cluster that the fault can apply to.
+    /// `west` or `region(west)` selects the processes in a region or cluster, excluding processes that the fault cannot affect.
     Region(Vec<ProcessId>),
 }
 
@@ -283,7 +284,7 @@ impl Role {
     }
 }
 
-/// The configuration of random faults, which are limited to those that Kafka is designed to tolerate.
+/// The configuration of random faults. Only faults that Kafka is designed to tolerate are generated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Chaos {
     /// The earliest time at which a fault can fire.
@@ -321,7 +322,7 @@ pub enum ChaosKind {
     WriteFails,
     ReadFails,
     SyncFails,
-    /// Syncs report success without persisting anything.
+    /// Disk syncs that report success without persisting any data.
     SyncLies,
     ShortRead,
     BitRot,

@@ -28,8 +28,8 @@ pub struct Region {
     pub distances: BTreeMap<String, Duration>,
 }
 
-/// The link to another cluster. The clusters do not communicate directly. The link carries the requests of applications that run
-/// next to the other cluster, such as MirrorMaker.
+/// The network link to another cluster. The two clusters do not communicate directly. The link carries requests from applications
+/// such as MirrorMaker that run next to the other cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Line {
@@ -39,7 +39,8 @@ pub struct Line {
     pub to: String,
     /// The round-trip time, or `None` if the file does not specify it.
     pub distance: Option<Duration>,
-    /// The client that represents all applications at the other end of the link. Only a served cluster has this client.
+    /// The client that represents all applications at the other end of the link. This client exists only if the cluster is served
+    /// to external clients.
     pub far_client: Option<ProcessId>,
 }
 
@@ -66,7 +67,7 @@ impl Geography {
         self.regions.iter().map(|region| region.name.as_str()).chain(clusters)
     }
 
-    /// Returns the region of a process. For a process without a region, returns the name of the cluster at its end of the link.
+    /// Returns the region of a process. If the process has no region, returns the name of the cluster where the process is located.
     #[must_use]
     pub fn place_of(&self, process: ProcessId) -> Option<&str> {
         let end = || self.line.as_ref().map(|line| if line.far_client == Some(process) { &line.to } else { &line.from });

@@ -1,34 +1,34 @@
-//! The data types for the stops and questions of a scenario's guide. [`crate::guide`] locates the stops in a run and computes the
-//! answers.
+//! The data types for a lesson's guide, which pauses a run at *stops* to explain it and ask questions. [`crate::guide`] locates the
+//! stops in a run and computes the answers.
 
 use crate::ids::{BrokerId, Offset, ProcessId};
 use crate::protocol::NamedPartition;
 use crate::scenario::parts::fault_model::When;
 use crate::time::Instant;
 
-/// A stop in a guide.
+/// A point at which a lesson's guide pauses the run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MomentSpec {
     pub when: When,
     pub text: String,
     pub question: Option<QuestionSpec>,
-    /// The line number of the stop in the scenario file.
+    /// The line number of the `[[guide]]` entry in the scenario file.
     pub line: u32,
 }
 
-/// A question about what happens after a guide stop.
+/// A question about what happens later in the run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuestionSpec {
     pub measure: Measure,
     /// The time that the question asks about, or `None` for the end of the run.
     pub by: Option<Instant>,
-    /// The author's wording, or `None` to use the measure's default wording.
+    /// The author's wording of the question, or `None` to use the default wording.
     pub text: Option<String>,
     /// Optional settings, in the syntax of `--set`, that lead to a different answer.
     pub settings_to_try: Vec<(String, String)>,
 }
 
-/// The quantity that a question asks about. A measure has a value at each step of a run.
+/// The quantity that a question asks about. The quantity has a value at each step of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Measure {
     /// `leader of orders-0` is the partition's leader according to the committed metadata.
@@ -47,7 +47,7 @@ pub enum Measure {
     Key(NamedPartition, String),
     /// `offset of key E in orders-0` is the offset of the first record with the key in the leader's log.
     KeyOffset(NamedPartition, String),
-    /// `lost records of orders-0` counts the acknowledged records that are missing without having been deleted on purpose.
+    /// `lost records of orders-0` counts the acknowledged records that are missing and were not deliberately deleted.
     Lost(NamedPartition),
     /// `records acknowledged to p1` counts the acknowledgments that a producer has received.
     Acknowledged(ProcessId),

@@ -1,10 +1,10 @@
 //! Determines which servers may lose synced data because of a scenario's `[[faults]]`.
 //!
-//! Servers are counted over the entire run, because the file does not show whether one server recovers before the next fault fires.
-//! If a scenario expects more than Kafka guarantees under that assumption, it lists the checks in `holds`.
+//! The affected servers are counted over the entire run, because the file does not show whether one server recovers before the next
+//! fault fires. This count is pessimistic, so a scenario can require additional checks to pass by listing them in `holds`.
 //!
-//! A role that selects several processes counts as all of them, and any other role counts as one server. Power failures are
-//! ignored, because they never lose synced data. Random faults are bounded separately (see `sim/chaos/bounds`).
+//! A role that selects several processes counts as all of those processes, and any other role counts as one server. Power failures
+//! are ignored, because they never lose synced data. Random faults are limited separately (see `sim/chaos/bounds`).
 
 use std::collections::BTreeSet;
 
@@ -41,7 +41,8 @@ fn is_rebuilt(file: &FileSpec) -> bool {
     matches!(file, FileSpec::InPartition(_, _, FileKind::OffsetIndex | FileKind::TimeIndex))
 }
 
-/// Returns the servers that `target` selects. A role that selects a single server is counted as an arbitrary server.
+/// Returns the servers that `target` selects. If the target is a role that selects a single server, an arbitrary server stands in
+/// for the role.
 fn servers_of(scenario: &Scenario, target: &Target) -> Vec<ProcessId> {
     let cluster = &scenario.cluster;
     let brokers = || cluster.servers().filter(|server| matches!(server, ProcessId::Broker(_)));
@@ -63,7 +64,8 @@ fn servers_of(scenario: &Scenario, target: &Target) -> Vec<ProcessId> {
 mod tests {
     use super::*;
 
-    /// Returns whether the faults may destroy more replicas, and more voters, than Kafka tolerates.
+    /// Returns two flags that indicate whether the faults may destroy more partition replicas, or more voters, than Kafka
+    /// tolerates.
     fn unbounded(faults: &str) -> (bool, bool) {
         let text = format!(
             "name = \"losses\"\nduration = \"20s\"\n[cluster]\nbrokers = 3\ncontrollers = 3\n[[topics]]\nname = \"orders\"\n\

@@ -38,14 +38,14 @@ pub struct Scenario {
     pub edition: u32,
     /// The set of default configuration values.
     pub profile: Profile,
-    /// Whether unpinned choices are random or always have their harmless outcome.
+    /// Whether the simulator's choices are random or always have their harmless outcome. Pinned choices are unaffected.
     pub luck: Luck,
     /// The time within which the cluster must converge after the last fault.
     pub heal_time: Duration,
     pub cluster: Cluster,
     /// The switches that select the behavior of older Kafka releases.
     pub variants: Variants,
-    /// The functions that an experiment has replaced. A scenario file cannot set this field.
+    /// The Kafka functions that have been replaced with custom implementations. A scenario file cannot set this field.
     pub functions: Functions,
     pub network: NetworkSpec,
     /// The regions and the link to another cluster.
@@ -77,13 +77,13 @@ pub struct Scenario {
     pub is_swarm: bool,
     /// The random choices that have a fixed outcome.
     pub pins: Vec<Pin>,
-    /// The settings whose values are chosen randomly for each seed, in file order.
+    /// The settings whose values are chosen randomly for each seed. The list is in file order.
     pub vary: Vec<Vary>,
     /// The expected result when no settings are overridden.
     pub expect: Expectation,
-    /// The scenario's alternatives (`[[rules]]`).
+    /// The scenario's `[[rules]]` entries, each of which defines alternative settings and their expected result.
     pub rules: Vec<RuleBlock>,
-    /// The stops of the guide, in file order.
+    /// The `[[guide]]` entries, in file order.
     pub guide: Vec<MomentSpec>,
     /// The Kafka configuration keys that the scenario sets but that have no effect in the simulator.
     pub no_effect: Vec<String>,
@@ -93,7 +93,7 @@ pub struct Scenario {
     pub text: String,
     /// The name of the scenario's file.
     pub file: String,
-    /// The settings from `--set` or from an alternative, which override the source text.
+    /// The settings from `--set` or from a `[[rules]]` entry, which override the source text.
     pub settings: Vec<(String, String)>,
 }
 
@@ -118,7 +118,7 @@ impl Default for Functions {
     }
 }
 
-/// Scenario comparisons ignore the functions, because the same function can have two different addresses.
+/// Comparing two scenarios ignores their function pointers, because the same function can have two different addresses.
 impl PartialEq for Functions {
     fn eq(&self, _: &Self) -> bool {
         true
@@ -138,7 +138,7 @@ pub enum ScenarioKind {
     Boundary,
     /// Shows behavior that looks like a failure but must not violate any check.
     FalseAlarm,
-    /// Shows how settings affect a measured count.
+    /// Shows how settings affect a measured counter.
     Measure,
     /// Injects random faults under which every check must pass.
     Chaos,
@@ -230,7 +230,7 @@ pub struct Load {
     pub from: Instant,
     /// The end of the load, exclusive.
     pub until: Instant,
-    /// The average number of records per second, rounded down. Rates below 1 are stored as 0.
+    /// The average number of records per second, rounded down. Rates below one record per second are stored as 0.
     pub rate: u32,
     /// The average number of records per million seconds.
     pub rate_ppm: u64,
@@ -240,8 +240,8 @@ pub struct Load {
     pub value_bytes: u32,
     /// The number of tombstones per thousand records.
     pub tombstones: u32,
-    /// The range of the offset between a record's CreateTime and its send time, in microseconds. If `None`, the producer's clock is
-    /// used.
+    /// The minimum and maximum difference between a record's CreateTime and its send time, in microseconds. If `None`, the
+    /// producer's clock supplies the timestamp.
     pub timestamps: Option<(i64, i64)>,
 }
 
@@ -251,7 +251,7 @@ pub struct ConsumerSpec {
     pub start: Instant,
     /// The calls that the application makes, with their scheduled times.
     pub commands: Vec<(Instant, Command)>,
-    /// The ID of the consumer's table, if the table has a `count`.
+    /// The ID of the `[[consumers]]` table, if the table uses `count` to define several consumers.
     pub crew: Option<String>,
     pub promise: Promise,
 }
@@ -270,7 +270,7 @@ pub enum Promise {
     AtLeastOnce,
     /// No record is processed more than once.
     AtMostOnce,
-    /// Each record has exactly one committed result.
+    /// Processing each input record produces exactly one committed result.
     ExactlyOnce,
     None,
 }
@@ -292,15 +292,15 @@ pub struct Expectation {
     pub violated: Vec<String>,
     /// The checks that are allowed to be violated.
     pub may_violate: Vec<String>,
-    /// The checks that must pass even if they are advisory or the settings do not guarantee them.
+    /// The checks that must pass, even if a check is only advisory or the configuration does not guarantee the checked property.
     pub holds: Vec<String>,
     pub counts: Vec<CountSpec>,
 }
 
-/// An expectation about the value of a count.
+/// The expected value of a counter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountSpec {
-    /// The name of the count in [`crate::check::Counts`], with `-` in place of `_`.
+    /// The name of the counter in [`crate::check::Counts`], with `-` in place of `_`.
     pub count: String,
     pub comparison: Comparison,
     pub number: u64,
@@ -332,7 +332,8 @@ pub struct RuleBlock {
 }
 
 impl Scenario {
-    /// Returns whether two scenarios have the same runs and expectations. Their descriptions, guides and layout may differ.
+    /// Returns whether two scenarios produce the same runs and have the same expected results. The descriptions, guides and
+    /// formatting of the scenarios may differ.
     #[must_use]
     pub fn behaves_like(&self, other: &Self) -> bool {
         let without_text = |scenario: &Self| {

@@ -8,10 +8,10 @@ use crate::security::{ANONYMOUS, Acl, WILDCARD};
 pub struct Security {
     /// The users, in file order.
     pub users: Vec<UserSpec>,
-    /// The user of each client that specifies a `user`. All other clients are `ANONYMOUS`.
+    /// The user that each client authenticates as. Clients that do not set `user` are `ANONYMOUS`.
     pub clients: Vec<(ProcessId, String)>,
-    /// The validity period of each holder's certificate. An unlisted server has a certificate that is valid for the entire run,
-    /// regardless of clock skew.
+    /// The validity period of each server's or user's certificate. An unlisted server has a certificate that is valid for the
+    /// entire run, regardless of clock skew.
     pub certificates: Vec<(Holder, Validity)>,
 }
 
@@ -35,7 +35,7 @@ impl UserSpec {
 /// The holder of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Holder {
-    /// A server, which presents the certificate to its clients and to the servers that it connects to.
+    /// A server, which presents the certificate to its clients and to other servers.
     Server(ProcessId),
     /// A user, whose clients present the certificate instead of a password.
     User(String),
@@ -58,7 +58,8 @@ pub struct Validity {
 }
 
 impl Validity {
-    /// One year. By default, a certificate is valid from one year before until one year after the start of the run.
+    /// One year, in microseconds. By default, a certificate becomes valid one year before the run starts and expires one year after
+    /// the run starts.
     pub const USUAL_US: i64 = 365 * 86_400 * 1_000_000;
 }
 
@@ -69,6 +70,6 @@ pub enum SecurityFault {
     Revoke(Vec<Acl>),
     /// The operator changes this user's password. The user's clients receive the new password when the fault ends.
     ChangePassword(String),
-    /// The holders receive new certificates, which are valid for one year from the time of the fault.
+    /// The listed servers and users receive new certificates, which are valid for one year from the time of the fault.
     RenewCertificates(Vec<Holder>),
 }

@@ -1,5 +1,5 @@
-//! Matches the events of a run against triggers. The simulator uses triggers to fire faults, and a guide uses them to locate its
-//! stops.
+//! Matches the events of a run against triggers such as `p1 ack 2`. Triggers determine when faults fire and when a lesson's guide
+//! pauses the run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +27,8 @@ pub(crate) struct ActionCounter {
 }
 
 impl ActionCounter {
-    /// Counts and returns the action that a client event reports. Returns `None` if triggers do not count the event.
+    /// Returns the action that a client event reports, and increments the counter for that action. Returns `None` if triggers do
+    /// not count this type of event.
     pub(crate) fn count(&mut self, at: Instant, fact: &ClientFact) -> Option<CountedAction> {
         let action = match fact {
             ClientFact::SendAcknowledged { .. } => ClientAction::Acknowledge,
@@ -58,7 +59,7 @@ pub(crate) struct RecordCounter {
     /// The largest high watermark that any leader has reported for each partition. A newly elected leader may start with a lower
     /// value.
     ends: BTreeMap<TopicPartition, Offset>,
-    /// The offsets of transaction markers, which occupy an offset but are not application records.
+    /// The offsets of transaction markers. A marker occupies an offset but is not an application record.
     markers: BTreeSet<(TopicPartition, Offset)>,
 }
 

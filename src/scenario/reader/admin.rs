@@ -101,8 +101,8 @@ pub(in crate::scenario) fn admin(
     Ok(commands)
 }
 
-/// Returns every topic that a run may have, with its maximum number of partitions. The result includes the topics in `[[topics]]`,
-/// the topics that `[[admin]]` creates and any remaining `auto_created` topics.
+/// Returns every topic that can exist during a run, along with the topic's maximum number of partitions. The result includes the
+/// topics in `[[topics]]`, the topics that `[[admin]]` creates and any remaining `auto_created` topics.
 pub(in crate::scenario) fn topic_sizes(
     topics: &[NewTopic],
     auto_created: Vec<(String, u32)>,
@@ -255,8 +255,8 @@ impl<'a> CommandReader<'_, 'a> {
         }
     }
 
-    /// Parses `text` as a partition if it ends with a number, and otherwise as a topic. A topic named `orders-0` therefore cannot
-    /// be specified.
+    /// Parses `text` as a partition if it ends with a number, and otherwise as a topic. An admin command therefore cannot refer to
+    /// a topic that is named `orders-0`.
     fn topic_or_partition(&self, text: &str) -> Read<(String, Option<PartitionIndex>)> {
         let is_partition = text.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
         if !is_partition {
@@ -381,7 +381,8 @@ impl<'a> CommandReader<'_, 'a> {
         Ok(IncrementalAlterConfigsRequest { changes }.into())
     }
 
-    /// Parses a configuration resource. Returns the resource, the owner of its configuration keys and the remaining words.
+    /// Parses a configuration resource. Returns the resource, the `Owner` that determines its valid configuration keys, and the
+    /// remaining words of the command.
     fn resource<'w>(&self, verb: &str, words: &'w [&'a str]) -> Read<(ConfigResource, Owner, &'w [&'a str])> {
         match words {
             ["topic", name, rest @ ..] => Ok((ConfigResource::Topic(topic_name(self.item, name)?), Owner::Topic, rest)),

@@ -16,14 +16,14 @@ const UNITS: [(&str, u64); 7] = [
 /// The longest time that a scenario can contain, which is about 100 years.
 const LONGEST: u64 = 36_525 * 86_400_000_000;
 
-/// The description of a time in error messages.
+/// The text that error messages use to describe a valid time.
 pub(in crate::scenario) const TIME: &str = "a time such as \"400ms\" or \"1.284s\"";
 
 /// Parses a time such as `250us`, `1.5ms`, `1.284s`, `3min`, `2h` or `1d`. Units can be combined with the largest unit first, as in
 /// `1m30s`. Returns an error message if the text is invalid.
 pub(crate) fn time(text: &str) -> Result<Duration, String> {
     let (mut rest, mut sum, mut unit_before) = (text, 0_u64, u64::MAX);
-    // The second condition makes empty input fail like any other input that lacks a number.
+    // The second loop condition ensures that empty input produces the same error as any other input that lacks a number.
     while !rest.is_empty() || sum == 0 && unit_before == u64::MAX {
         let end = rest.find(|letter: char| !letter.is_ascii_digit() && letter != '.').unwrap_or(rest.len());
         let (number, after) = rest.split_at(end);
@@ -52,7 +52,7 @@ pub(crate) fn time_text(span: Duration) -> String {
     format!("{}s", digits.trim_end_matches('0').trim_end_matches('.'))
 }
 
-/// The maximum rate of a producer, which is one record per microsecond because that is the clock's resolution.
+/// The maximum send rate of a producer. The limit is one record per microsecond, which is the resolution of the simulated clock.
 pub(in crate::scenario) const RATE_MAX: u64 = 1_000_000;
 
 /// Parses a rate in records per second, such as `200` or `0.5`, and returns it in records per million seconds. Returns an error
@@ -62,7 +62,7 @@ pub(in crate::scenario) fn rate(text: &str) -> Result<u64, String> {
     rate.ok_or_else(|| format!("`{text}` is not {RATE}"))
 }
 
-/// The description of a rate in error messages.
+/// The text that error messages use to describe a valid rate.
 pub(in crate::scenario) const RATE: &str = "a number of records per second from 0.000001 to 1000000, such as 200 or 0.5";
 
 /// Parses a time that may be negative, and returns it in microseconds. The errors are the same as for [`time`].

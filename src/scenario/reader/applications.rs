@@ -1,5 +1,5 @@
-//! Parses a consumer's application. `processing` describes how the application processes records, and `do` lists its other calls to
-//! the consumer.
+//! Parses the behavior of a consumer's application. The `processing` table describes how the application processes records, and the
+//! `do` list contains the application's other consumer API calls.
 
 use crate::client::application::{ApplicationSetup, CommitMode, WriteSetup};
 use crate::config::{AutoOffsetReset, ConsumerConfig};
@@ -33,7 +33,7 @@ const COMMIT_MODES: [CommitMode; 7] = [
 pub(in crate::scenario) const PROMISES: &[&str] = &["at-least-once", "at-most-once", "none", "exactly-once"];
 const PROMISE_VALUES: [Promise; 4] = [Promise::AtLeastOnce, Promise::AtMostOnce, Promise::None, Promise::ExactlyOnce];
 
-/// The prefix of the settings for `writes` and for the application's producer.
+/// The prefix of the `--set` keys that configure the `writes` table and the application's producer.
 pub(in crate::scenario) const WRITING: &str = "processing.writes.";
 
 const ACTIONS: [&str; 9] =
@@ -105,7 +105,8 @@ pub(in crate::scenario) fn application(
 }
 
 /// Returns the processing guarantee of an application that does not set `promise`. An application provides no guarantee if it may
-/// skip records, either by seeking or by starting at the end of the log when there is no committed offset.
+/// skip records. Records may be skipped if the application seeks, or if it starts at the end of the log when there is no committed
+/// offset.
 pub(in crate::scenario) fn default_promise(
     setup: &ApplicationSetup,
     config: &ConsumerConfig,
@@ -126,14 +127,14 @@ pub(in crate::scenario) fn default_promise(
         // With auto-commit disabled, the application never commits.
         CommitMode::Auto if !config.enable_auto_commit => Promise::None,
         CommitMode::Auto | CommitMode::AfterProcessing | CommitMode::AfterProcessingAsync | CommitMode::EachRecord => {
-            // Auto-commit can commit records that the worker has not processed yet.
+            // Auto-commit can commit the offsets of records that the worker thread has not processed yet.
             let commits_ahead = config.enable_auto_commit && setup.hands_over;
             if skips_nothing && !commits_ahead { Promise::AtLeastOnce } else { Promise::None }
         }
     }
 }
 
-/// Returns the value that corresponds to `text`, which must already have been validated against `words`.
+/// Returns the entry of `values` that corresponds to `text`. The caller must already have checked that `words` contains `text`.
 fn word<T: Copy>(text: &str, words: &[&str], values: &[T]) -> T {
     let index = words.iter().position(|word| *word == text);
     index.and_then(|index| values.get(index).copied()).expect("the word was validated against its shape")

@@ -1,7 +1,8 @@
-//! Collects the names, process IDs and consumer groups of a scenario's clients, including the tables that define several clients.
+//! Collects the names, process IDs and consumer groups of a scenario's clients. One table can define several clients.
 //!
 //! Invariant: client numbers have no gaps. Producers are numbered first, followed by consumers, the admin client and services. A
-//! client with an explicit `number` is exempt, so that a saved session preserves the order in which its clients started.
+//! client with an explicit `number` is exempt from this order, so that a saved session preserves the order in which its clients
+//! started.
 
 use std::collections::BTreeSet;
 
@@ -20,10 +21,10 @@ pub(crate) fn is_reserved(name: &str) -> bool {
 
 /// The ID of the admin client.
 pub(in crate::scenario) const ADMIN_ID: &str = "admin";
-/// The maximum `count` of a table.
+/// The maximum number of clients that one table can define with `count`.
 pub(in crate::scenario) const COUNT_MAX: i64 = 10_000;
 
-/// The words that have a special meaning wherever a client name can appear.
+/// The reserved words, which cannot be used as client names because they have a special meaning.
 const RESERVED: [&str; 12] = [
     ADMIN_ID,
     "world",
@@ -46,12 +47,12 @@ pub(in crate::scenario) struct ClientNames {
     pub producers: Vec<ProcessId>,
     pub consumers: Vec<ProcessId>,
     pub services: Vec<ProcessId>,
-    /// The clients of each table that has a `count`, keyed by the table's ID.
+    /// The clients of each table that uses `count` to define several clients, keyed by the table's ID.
     pub tables: Vec<(String, Vec<ProcessId>)>,
     /// The consumers of each group.
     pub groups: Vec<(String, Vec<ProcessId>)>,
-    /// Whether some clients represent external applications (see `live::outside`). Such consumers do not read anything on their
-    /// own.
+    /// Whether some clients are placeholders for external applications (see `live::outside`). A placeholder is a consumer that
+    /// reads nothing.
     has_applications: bool,
 }
 
@@ -68,7 +69,8 @@ impl ClientNames {
                 let item = table.need("id");
                 let id = client_id(&item)?;
                 let names = if list == "consumers" { names_of(&table, &id)? } else { vec![id.clone()] };
-                // With a `count`, the table's ID is also reserved, because a fault can use it to target all of the table's clients.
+                // If a table defines several clients with `count`, reserve the table's ID too. A fault can use that ID to target
+                // all of those clients.
                 for name in names.iter().chain(names.first().filter(|first| **first != id).map(|_| &id)) {
                     if !taken.insert(name.clone()) {
                         return Err(item.bad(format!("duplicate client name `{name}`")));
@@ -128,7 +130,7 @@ impl ClientNames {
         clients
     }
 
-    /// Returns whether clients that the scenario does not define may connect.
+    /// Returns whether external clients, which the scenario does not define, may connect.
     pub(in crate::scenario) fn are_outside(&self) -> bool {
         self.has_applications || (self.producers.is_empty() && self.consumers.is_empty())
     }
@@ -189,14 +191,15 @@ fn put(lists: &mut Vec<(String, Vec<ProcessId>)>, name: &str, process: ProcessId
     }
 }
 
-/// Returns the names of a table's clients. The result is the table's ID or, with a `count`, `c1-1`, `c1-2` and so on.
+/// Returns the names of the clients that a table defines. A single client is named after the table's ID. If the table sets `count`,
+/// the clients are named `c1-1`, `c1-2` and so on.
 pub(in crate::scenario) fn names_of(table: &ReadTable<'_>, id: &str) -> Read<Vec<String>> {
     let Some(item) = table.get("count") else { return Ok(vec![id.to_owned()]) };
     let count: i64 = item.number(1, COUNT_MAX)?;
     Ok((1..=count).map(|number| format!("{id}-{number}")).collect())
 }
 
-/// Returns a consumer's group. `--set` takes precedence over `config`, which takes precedence over `group`.
+/// Returns the group ID of a consumer. A `--set` option overrides the `config` table, which in turn overrides the `group` key.
 pub(in crate::scenario) fn group_of(table: &ReadTable<'_>, settings: &Settings<'_>, names: &[&str]) -> Read<Option<String>> {
     let mut group = table.get("group").map(|item| item.text().map(str::to_owned)).transpose()?;
     if let Some(config) = table.get("config") {

@@ -1,4 +1,4 @@
-//! Parses `[[producers]]`, and the producers of consumer applications that write output records.
+//! Parses `[[producers]]`, as well as the producers that consumer applications use to write output records.
 
 use bytes::Bytes;
 
@@ -40,8 +40,8 @@ pub(in crate::scenario) struct Clients<'r, 'a> {
 }
 
 impl Clients<'_, '_> {
-    /// Returns the defaults of the cluster's Kafka release that differ from the latest release. Clients use the same release as
-    /// their cluster.
+    /// Returns the default configuration values that differ between the cluster's Kafka release and the latest release. Clients use
+    /// the same release as their cluster.
     pub(in crate::scenario) fn defaults(&self, owner: Owner) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
         let profile = self.profile;
         self.release.into_iter().flat_map(move |release| release.defaults(owner, profile))
@@ -55,11 +55,11 @@ impl Clients<'_, '_> {
     fn producer(&mut self, table: &ReadTable<'_>, scope: &NamesInScope) -> Read<ProducerSpec> {
         let name = table.need("id").text()?.to_owned();
         let named = scope.process_named(&name).expect("the scope contains every client");
-        // The scope already has the number. The key is read again only to mark it as read (see `ReadTable::close`).
+        // The client's number is already known. The `number` key is read again only so that `ReadTable::close` sees it as used.
         let process = number_of(table)?.unwrap_or(named);
         let SortedSettings { own, within: of_load, kafkas } = SETTABLE.sort(self.settings.of(Owner::Producer, &name))?;
         let config = self.producer_config(Some(table), &format!("producer.{name}"), kafkas)?;
-        // `security` parses this key. It is read here only to mark it as read (see `ReadTable::close`).
+        // The `security` module parses the `user` key. The key is read here only so that `ReadTable::close` sees it as used.
         table.get("user");
         let item = table.need("topic");
         let (topic, partition) = scope.topic_or_partition(&item)?;
@@ -91,8 +91,8 @@ impl Clients<'_, '_> {
         Ok(ProducerSpec { setup, start, sends, calls, load })
     }
 
-    /// Parses the `writes` table of a consumer's application and applies its settings. Returns `None` if there is no table and no
-    /// setting.
+    /// Parses the `writes` table of a consumer's application and applies any `--set` overrides. Returns `None` if the table is
+    /// absent and there are no overrides.
     pub(in crate::scenario) fn writes(
         &mut self,
         table: Option<&ReadTable<'_>>,
@@ -104,8 +104,8 @@ impl Clients<'_, '_> {
             return Ok(None);
         }
         let inner = |given: &Given<'_>| given.key.strip_prefix(WRITING).unwrap_or_default().to_owned();
-        // A setting may refer to a key of `writes` or to a producer key. A misspelled key is attributed to whichever set it
-        // resembles.
+        // A `--set` option may name either a key of the `writes` table or a producer configuration key. A misspelled name is
+        // treated as a `writes` key if it resembles one.
         let is_own = |given: &Given<'_>| {
             let key = inner(given);
             let is_kafkas = !matches!(Owner::Producer.lookup(&key), Lookup::Unknown(_));
@@ -131,11 +131,12 @@ impl Clients<'_, '_> {
         for (key, value) in self.defaults(Owner::Producer) {
             config.set(key, value).expect("a test verifies that every release default is valid");
         }
-        // Edition 1 files expect the behavior from before producers could be idempotent.
+        // Scenario files that use edition 1 of the format predate support for idempotent producers, so idempotence is disabled for
+        // them.
         config.enable_idempotence &= self.edition > 1;
         let item = table.and_then(|table| table.get("config"));
         let configured = configure(Owner::Producer, item.as_ref(), settings, |key, value| config.set(key, value), |_, _| Ok(()))?;
-        // Kafka raises a default delivery timeout that is too low, but rejects an explicit value
+        // If the delivery timeout is too low, Kafka raises it when it is the default and rejects it when it was set explicitly
         // (`KafkaProducer.configureDeliveryTimeout`).
         let is_set = configured.has("delivery.timeout.ms");
         config.settle(is_set).map_err(|error| configured.refuse(table, &error))?;
@@ -227,10 +228,12 @@ fn record(table: &ReadTable<'_>, scope: &NamesInScope, topic: &str, named: Optio
     Ok((at, record))
 }
 
-/// The maximum rate in records per million seconds. A simulated process needs 5 µs per turn and cannot send faster.
+/// The maximum send rate, in records per million seconds. A simulated process needs 5 µs to handle each input, so it cannot send
+/// faster.
 const RATE_MAX: u64 = 200_000 * 1_000_000;
 
-/// Parses a producer's `load` and applies its settings. Returns `None` if there is no table and no setting.
+/// Parses a producer's `load` table and applies any `--set` overrides. Returns `None` if the table is absent and there are no
+/// overrides.
 fn load(item: Option<&KeyItem<'_>>, settings: &[Given<'_>], scope: &NamesInScope) -> Read<Option<Load>> {
     let table = item.map(|item| item.table(&LOAD)).transpose()?;
     let over = TableOverlay::new(&LOAD, table.as_ref(), "load.", settings)?;
@@ -261,14 +264,15 @@ fn load(item: Option<&KeyItem<'_>>, settings: &[Given<'_>], scope: &NamesInScope
     if load.from >= load.until {
         return Err(wrong("a load's `until` must be later than its `from`"));
     }
-    // A tombstone deletes the value of a key, and a compacted topic rejects records without a key.
+    // Tombstones require record keys. A tombstone deletes the value of a key, and a compacted topic rejects records without a key.
     if load.tombstones > 0 && load.keys == 0 {
         return Err(wrong("tombstones require keys, but `keys` is 0"));
     }
     Ok(Some(load))
 }
 
-/// Parses the offset of CreateTime from the send time, given as one value or a range. Returns the bounds in microseconds.
+/// Parses the difference between a record's CreateTime and its send time, given as one value or as a range. Returns the bounds in
+/// microseconds.
 fn shifts(item: &KeyItem<'_>) -> Read<(i64, i64)> {
     if item.text().is_ok() {
         return item.shift().map(|shift| (shift, shift));

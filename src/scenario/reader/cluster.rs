@@ -79,8 +79,8 @@ pub(in crate::scenario) fn cluster(
     // Voters in combined mode are brokers, so they use the brokers' racks.
     let alone = standbys + if is_combined { 0 } else { voters };
     let release = table.or("kafka", None, |item| Ok(Release::named(item.written())))?;
-    // Kafka differs: `auto.create.topics.enable` is disabled by default. Clients start at the same time as the admin client, so a
-    // faster client would otherwise cause the scenario's topics to be created with default settings.
+    // Kafka differs: the simulator disables `auto.create.topics.enable` by default. All clients start at the same time as the admin
+    // client, so a fast client could otherwise trigger the creation of the scenario's topics with default settings.
     let mut config = BrokerConfig { auto_create_topics: false, ..BrokerConfig::of(profile) };
     let mut topic_defaults = TopicConfig::of(profile);
     if let Some(release) = release {

@@ -1,4 +1,4 @@
-//! Parses `[[consumers]]`. The `applications` module parses the behavior of their applications.
+//! Parses `[[consumers]]`. The `applications` module parses the behavior of each consumer's application.
 
 use crate::client::consumer::{ConsumerSetup, StartFrom};
 use crate::config::{AutoOffsetReset, ConfigError, ConsumerConfig, GroupProtocol, Owner, Release, Value};
@@ -45,7 +45,7 @@ impl Clients<'_, '_> {
     fn consumer(&mut self, table: &ReadTable<'_>, scope: &NamesInScope, member: &TableMember<'_>) -> Read<ConsumerSpec> {
         let name = member.name.clone();
         let named = scope.process_named(&name).expect("the scope contains every client");
-        // The scope already has the number. The key is read again only to mark it as read (see `ReadTable::close`).
+        // The client's number is already known. The `number` key is read again only so that `ReadTable::close` sees it as used.
         let process = number_of(table)?.unwrap_or(named);
         let mut settings = self.settings.of(Owner::Consumer, member.id);
         if member.crew.is_some() {
@@ -56,7 +56,7 @@ impl Clients<'_, '_> {
         let (mut config, says_auto_commit) = self.consumer_config(table, member, kafkas)?;
         let writes = |table: Option<&ReadTable<'_>>, settings: Vec<Given<'_>>| self.writes(table, settings, scope, &member.name);
         let (application, promise) = application(&member.name, table, &of_application, &mut config, says_auto_commit, writes)?;
-        // `security` parses this key. It is read here only to mark it as read (see `ReadTable::close`).
+        // The `security` module parses the `user` key. The key is read here only so that `ReadTable::close` sees it as used.
         table.get("user");
         let reads = Reads::read(table, scope)?;
         let group = config.group_id.clone();
@@ -156,7 +156,7 @@ struct TableMember<'n> {
     name: String,
     /// The zero-based index of the consumer within the table.
     index: u64,
-    /// The ID of the table, if the table has a `count`.
+    /// The ID of the table, if the table uses `count` to define several consumers.
     crew: Option<String>,
 }
 
@@ -165,7 +165,7 @@ struct Reads<'a> {
     assign: Vec<(String, PartitionIndex)>,
     topics: Vec<String>,
     pattern: Option<String>,
-    /// The `topics` or `pattern` item, if present. Both keys require a consumer group.
+    /// The `topics` or `pattern` entry, if present. A consumer that sets either entry must have a consumer group.
     needs_group: Option<KeyItem<'a>>,
 }
 
@@ -173,7 +173,8 @@ impl<'a> Reads<'a> {
     fn read(table: &ReadTable<'a>, scope: &NamesInScope) -> Read<Self> {
         let (assign, topics, pattern) = (table.get("assign"), table.get("topics"), table.get("pattern"));
         let given: Vec<_> = [&assign, &topics, &pattern].into_iter().flatten().collect();
-        // Kafka also treats these three options as mutually exclusive (`SubscriptionState`).
+        // Kafka also treats manual assignment, topic subscription and pattern subscription as mutually exclusive
+        // (`SubscriptionState`).
         if let [first, second, ..] = given[..] {
             return Err(second.bad(format!(
                 "`assign`, `topics` and `pattern` are mutually exclusive, but this consumer already has `{}`",
@@ -253,8 +254,8 @@ const OF_THE_CLASSIC_PROTOCOL: [&str; 3] = ["partition.assignment.strategy", "he
 /// Rejects the configurations that the `KafkaConsumer` constructor rejects (see `ConsumerConfig.postProcessParsedConfig` and the
 /// validators in `ConsumerConfig`).
 ///
-/// Settings can undo values from the file. An empty ID removes the ID, and `group.protocol=consumer` removes the keys of the
-/// classic protocol.
+/// A `--set` option can remove values that the file sets. Setting an ID to an empty string unsets it, and `group.protocol=consumer`
+/// removes the configuration keys of the classic protocol.
 fn refuse_as_kafka(configured: &Configured<'_>, config: &ConsumerConfig, table: &ReadTable<'_>) -> Read<()> {
     let is_blank =
         |given: &&Given<'_>| given.key.starts_with("group.") && given.key.ends_with("id") && given.value.trim().is_empty();
@@ -272,7 +273,8 @@ fn refuse_as_kafka(configured: &Configured<'_>, config: &ConsumerConfig, table: 
             Err(wrong.help("the coordinator controls this value through the broker keys that start with `group.consumer.`"))
         });
     }
-    // Only group members send heartbeats, so Kafka compares the two values only if there is a group (`Heartbeat`).
+    // Only group members send heartbeats, so Kafka compares the heartbeat interval with the session timeout only if the consumer
+    // has a group (`Heartbeat`).
     if config.group_id.is_some() && config.heartbeat_interval >= config.session_timeout {
         let error = ConfigError::BadValue {
             key: "heartbeat.interval.ms",

@@ -47,7 +47,7 @@ pub(in crate::scenario) fn counts(table: &ReadTable<'_>) -> Read<Vec<CountSpec>>
 }
 
 impl CountSpec {
-    /// Returns the value of this count in a run.
+    /// Returns the actual value of this counter in a run.
     #[must_use]
     pub fn actual(&self, counts: &Counts) -> u64 {
         counts.by_name(&self.count).unwrap_or(0)

@@ -24,8 +24,8 @@ const fn check_names() -> [&'static str; CLAIMS.len()] {
 }
 
 impl Scenario {
-    /// Returns the expectation for a run with `settings`. Without settings, the result is `[expect]`. Otherwise, it is the
-    /// expectation of the alternative that has the same settings in any order, or `None` if no alternative matches.
+    /// Returns the expected result of a run with `settings`. If `settings` is empty, the `[expect]` table applies. Otherwise, the
+    /// `[[rules]]` entry with the same settings in any order applies. Returns `None` if no entry matches.
     #[must_use]
     pub fn judged_by(&self, settings: &[(String, String)]) -> Option<&Expectation> {
         if settings.is_empty() {
@@ -34,7 +34,7 @@ impl Scenario {
         self.rule_of(settings).map(|rule| &rule.expect)
     }
 
-    /// Returns the alternative whose `set` equals the scenario's current settings.
+    /// Returns the `[[rules]]` entry whose `set` table equals the scenario's current settings.
     #[must_use]
     pub fn rule(&self) -> Option<&RuleBlock> {
         self.rule_of(&self.settings)
@@ -60,13 +60,13 @@ pub(in crate::scenario) fn expectation(item: Option<&KeyItem<'_>>) -> Read<Expec
     Ok(expectation)
 }
 
-/// An alternative, and its settings with their source locations.
+/// A `[[rules]]` entry, along with the source locations of its settings.
 pub(in crate::scenario) struct RuleTable<'a> {
     pub block: RuleBlock,
     pub set: Vec<Given<'a>>,
 }
 
-/// Parses `[[rules]]`. The caller checks that each alternative's settings can be applied.
+/// Parses `[[rules]]`. The caller checks that each entry's settings can be applied.
 pub(in crate::scenario) fn rules<'a>(root: &ReadTable<'a>) -> Read<Vec<RuleTable<'a>>> {
     let mut rules: Vec<RuleTable<'a>> = Vec::new();
     for table in root.tables("rules", &RULE)? {
@@ -80,7 +80,8 @@ pub(in crate::scenario) fn rules<'a>(root: &ReadTable<'a>) -> Read<Vec<RuleTable
             return Err(item.bad("`set` must not be empty").help("use [expect] for the unmodified scenario"));
         }
         let pairs: Vec<_> = set.iter().map(Given::pair).collect();
-        // A run's expectation is looked up by its settings, so two alternatives must not have the same settings.
+        // The expected result of a run is looked up by the run's settings, so two `[[rules]]` entries must not have the same
+        // settings.
         if let Some(other) = rules.iter().find(|rule| sorted(&rule.block.set) == sorted(&pairs)) {
             return Err(item.bad(format!("the alternative \"{}\" already has the same settings", other.block.name)));
         }

@@ -1,10 +1,10 @@
 //! Parses `[[faults]]`, which describes when each fault fires, what it does and how it ends.
 //!
 //! A fault's description, such as `1.284s crash leader(orders-0), restart after 1200ms`, is stored in the trace. Changing any word
-//! of it changes the trace hash.
+//! of the description changes the trace hash.
 //!
-//! Invariant: a pause, cut, loss, delay, duplication, clock drift, disk fault or response fault either ends within the run or is
-//! explicitly declared never to end.
+//! Invariant: a fault that has a lasting effect either ends within the run or is explicitly declared to be permanent. This rule
+//! applies to pauses, clock drift, disk faults, response faults and the network faults `cut`, `loss`, `delay` and `duplicate`.
 
 use crate::event::CrashKind;
 use crate::scenario::error::{LineCounter, Read, ScenarioError};
@@ -64,7 +64,7 @@ impl Ending {
         }
     }
 
-    /// Returns the verb that the fault's description uses for this ending.
+    /// Returns the verb that describes the end of the fault, such as `restart` or `heal`.
     fn verb(self) -> &'static str {
         match self {
             Self::None | Self::Restart => "restart",
@@ -102,10 +102,11 @@ fn read_fault(table: &ReadTable<'_>, scope: &NamesInScope, line: u32) -> Read<Fa
     };
     let from = match when {
         When::At(at) => at,
-        // The time of the event is unknown, so check that the fault would end within the run if the event occurred at the start.
+        // The time of the triggering event is unknown, so assume that the event occurs at time zero when checking that the fault
+        // ends within the run.
         When::After(_, wait) => Instant::ZERO.plus(wait),
     };
-    // A fault with `times` ends automatically after that many calls.
+    // A fault that sets `times` ends automatically after it has affected that many calls.
     let ends_itself = match &action {
         FaultAction::Disk { times, .. } => times.is_some(),
         FaultAction::Answer(answer) => answer.times.is_some(),
@@ -217,7 +218,8 @@ fn clock_drift(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, S
     Ok((FaultAction::ClockDrift { target, ppm }, format!("drift the clocks of {} by {} ppm", process.written(), rate.written())))
 }
 
-/// Returns the duration of a fault, or `None` if it never ends, and the corresponding part of its description.
+/// Returns the duration of a fault, along with the text that describes how the fault ends. The duration is `None` if the fault
+/// never ends.
 fn end(
     table: &ReadTable<'_>,
     action: &KeyItem<'_>,
@@ -226,7 +228,8 @@ fn end(
     from: Instant,
     scope: &NamesInScope,
 ) -> Read<(Option<Duration>, String)> {
-    // Check for the ending key of a different action first, because that error is more helpful than a missing ending.
+    // First check whether the fault uses the wrong key to end, such as `heal-after` for a pause. That error is more helpful than
+    // reporting that the correct key is missing.
     for other in [Ending::Restart, Ending::Resume, Ending::Heal] {
         let key = other.key().expect("each of these endings has a key");
         if let Some(item) = table.get(key).filter(|_| other != ending) {
@@ -247,8 +250,8 @@ fn end(
             Ok((Some(lasts), format!(", {} after {}", ending.verb(), item.written())))
         }
         (None, Some(_)) => Ok((None, format!(", never {}", if ending == Ending::Resume { "resumed" } else { "healed" }))),
-        // Convergence ignores processes that are down, so they need no restart. Any other permanent fault must be declared
-        // explicitly, because a missing end is usually an oversight.
+        // A crashed process does not have to restart, because the convergence check ignores processes that are down. Any other
+        // permanent fault must be declared explicitly, because omitting the end of a fault is usually an oversight.
         (None, None) if ends_itself || matches!(ending, Ending::None | Ending::Restart) => Ok((None, String::new())),
         (None, None) => {
             let key = ending.key().unwrap_or_default();

@@ -1,6 +1,7 @@
-//! Parses `[[guide]]`, which lists the stops of a lesson's guide. Each stop has a text and an optional question.
+//! Parses `[[guide]]`, which lists the points (*stops*) at which a lesson pauses the run. Each stop has an explanation and an
+//! optional question.
 //!
-//! Invariant: a guide never affects a run. The scenario text in a trace omits the guide (see
+//! Invariant: a lesson's guide never affects a run. The scenario text in a trace omits the guide (see
 //! [`crate::scenario::format::canonical`]).
 
 use crate::scenario::changes::settings::Given;
@@ -28,10 +29,11 @@ pub(in crate::scenario) const GUIDE: TableSpec = TableSpec {
     ],
 };
 
-/// Returns the guide's stops, and a warning for each stop that was skipped.
+/// Returns the parsed `[[guide]]` entries, and a warning for each entry that was skipped.
 ///
-/// `is_changed` indicates that settings override the scenario's text. In that case, a stop that no longer applies is skipped,
-/// because the run is still worth watching. For example, a stop may refer to a partition that no longer exists.
+/// `is_changed` indicates that `--set` options override the scenario's text. In that case, an entry that no longer applies is
+/// skipped rather than rejected, because the run is still worth watching. For example, an entry may refer to a partition that no
+/// longer exists.
 pub(in crate::scenario) fn guide(
     root: &ReadTable<'_>,
     scope: &NamesInScope,

@@ -1,5 +1,5 @@
-//! Parses the network actions of `[[faults]]`: `cut`, `loss`, `delay` and `duplicate`. Their descriptions are stored in the trace
-//! and therefore affect the trace hash.
+//! Parses the network faults in `[[faults]]`: `cut`, `loss`, `delay` and `duplicate`. The descriptions of these faults are stored
+//! in the trace and therefore affect the trace hash.
 
 use crate::scenario::error::Read;
 use crate::scenario::format::document::{KeyItem, ReadTable};
@@ -31,7 +31,7 @@ fn sides(whole: &KeyItem<'_>, from: &KeyItem<'_>, to: &KeyItem<'_>, scope: &Name
     }
 }
 
-/// Parses `cut`. For an intermittent cut, `flap` is the duration of each outage.
+/// Parses a `cut` fault, which is a network partition. If the partition is intermittent, `flap` is the duration of each outage.
 pub(in crate::scenario) fn cut(
     item: &KeyItem<'_>,
     one_way: bool,

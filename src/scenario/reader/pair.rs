@@ -1,7 +1,7 @@
-//! Parses the scenarios of two clusters that are served together and connected by a link.
+//! Parses the scenarios of two clusters that run together and are connected by a network link.
 //!
-//! Each scenario can refer to the other cluster in its faults and distances. If a file has no `[line]` table, the table is appended
-//! at the end, so that error locations in the file do not shift.
+//! Each scenario can refer to the other cluster in its faults and round-trip times. If a file has no `[line]` table, the table is
+//! appended at the end, so that error locations in the file do not shift.
 
 use std::collections::BTreeMap;
 
@@ -39,8 +39,8 @@ impl Scenario {
         Ok(pair)
     }
 
-    /// Returns the faults on the link between the clusters, which must also be injected into the other cluster. Each fault is
-    /// formatted with one key per line and without its timing keys.
+    /// Returns the faults that affect the link between the two clusters. These faults must also be injected into the other cluster.
+    /// Each fault is formatted with one TOML key per line and without its timing keys.
     #[must_use]
     pub fn line_faults(&self) -> BTreeMap<FaultIndex, String> {
         let Some(line) = &self.geography.line else { return BTreeMap::new() };
@@ -55,7 +55,7 @@ impl Scenario {
     }
 }
 
-/// Returns whether the two sides of a fault are the two clusters.
+/// Returns whether a fault affects the link between the two clusters.
 fn is_between(fault: &Table, line: &Line) -> bool {
     let is_cluster = |side: &Value| {
         let side = side.as_array().filter(|names| names.len() == 1).and_then(|names| names.first()).unwrap_or(side);
@@ -68,7 +68,7 @@ fn is_between(fault: &Table, line: &Line) -> bool {
     cuts || links.any(|link| ["from", "to"].into_iter().all(|side| link.get(side).is_some_and(is_cluster)))
 }
 
-/// Calls `look` with the root table of a file, without parsing the nested tables.
+/// Passes the root table of a file to the `look` callback, without parsing the nested tables.
 fn with_root<T>(file: &ScenarioFile, look: impl FnOnce(&ReadTable<'_>) -> Read<T>) -> Read<T> {
     check_size(&file.text, &file.name)?;
     let text = normalized(&file.text);

@@ -1,8 +1,8 @@
 //! Parses and formats pinned choices, such as `loss b2->b3 fetch-response #17 = drop`.
 //!
-//! The syntax is `KIND PROCESS[->PROCESS] [SUBJECT] [#N] = OUTCOME`. N is the zero-based occurrence and defaults to 0. SUBJECT is a
-//! message name for choices that concern messages, and otherwise a number. OUTCOME is a word, a time or a number, depending on
-//! KIND.
+//! The syntax is `KIND PROCESS[->PROCESS] [SUBJECT] [#N] = OUTCOME`. `N` is the zero-based occurrence of the choice and defaults
+//! to 0. `SUBJECT` is a message name if the choice concerns a message, and is otherwise a number. `OUTCOME` is a word, a time or a
+//! number, depending on `KIND`.
 
 use crate::choice::{ChoiceKind, Pin, Subject};
 use crate::config::nearest;
@@ -174,7 +174,7 @@ fn about(kind: ChoiceKind, word: &str) -> Result<u64, PinError> {
     Ok(Subject::message(ProcessId::World, ProcessId::World, message, is_response).what)
 }
 
-/// Returns the names of the outcomes 0 and 1, for the kinds of choice that have two outcomes.
+/// Returns the names of outcome 0 and outcome 1 if this kind of random choice has exactly two outcomes.
 fn words_of(kind: ChoiceKind) -> Option<[&'static str; 2]> {
     match kind {
         ChoiceKind::Loss => Some(["keep", "drop"]),

@@ -6,10 +6,11 @@ use crate::scenario::format::document::KeyItem;
 use crate::scenario::reader::scope::NamesInScope;
 use crate::scenario::reader::target::AllowedTargets;
 
-/// The keys whose values are the sides of a link.
+/// The TOML keys that specify the ends of a network link.
 const SIDES: [&str; 3] = ["cut", "from", "to"];
 
-/// Returns the processes in a region or cluster that a fault can apply to, or `None` if `text` does not name a region or cluster.
+/// Returns the processes in a region or cluster, excluding processes that the fault cannot affect. Returns `None` if `text` does
+/// not name a region or cluster.
 pub(in crate::scenario) fn place(
     scope: &NamesInScope,
     item: &KeyItem<'_>,

@@ -1,4 +1,5 @@
-//! Parses a complete scenario. Every key must be known, every name must exist and every time must fall within the run.
+//! Parses a complete scenario. Every TOML key must be known, every referenced name must be defined, and every time must fall within
+//! the run.
 
 use std::fs;
 use std::io::Read as _;
@@ -146,7 +147,7 @@ pub(in crate::scenario) fn read_drawn(text: &str, file: &str, settings: &[(Strin
     read_parts(text, file, settings, false)
 }
 
-/// Parses a scenario. If `tries_all` is set, the alternative settings that this run does not use are also validated.
+/// Parses a scenario. If `tries_all` is true, the parser also validates the alternative settings that this run does not use.
 fn read_parts(text: &str, file: &str, settings: &[(String, String)], tries_all: bool) -> Read<Scenario> {
     let source = SourceText::new(file, text);
     let document = parse(source)?;
@@ -169,9 +170,10 @@ fn read_parts(text: &str, file: &str, settings: &[(String, String)], tries_all: 
     Ok(scenario)
 }
 
-/// Validates the scenario with each set of other settings: the alternatives, the guide's `try` settings and the values in `[[vary]]`.
+/// Validates the scenario with all of its alternative settings, which come from `[[rules]]`, `[[vary]]` and the `try` keys in
+/// `[[guide]]`.
 fn try_all<'a>(root: &ReadTable<'a>, rules: &[RuleTable<'a>], values: &[Given<'a>]) -> Read<()> {
-    // An alternative applies only to a run with its settings, but its errors should be reported immediately.
+    // A `[[rules]]` entry applies only to a run with matching settings, but errors in the entry should be reported for every run.
     for rule in rules {
         assemble(root, &Settings::new(&rule.set, root)?, rules)?;
     }
@@ -194,8 +196,8 @@ fn from_command<'a>(key: &str, value: &str, text: &'a str) -> Given<'a> {
     }
 }
 
-/// Returns whether external clients can connect. A saved session with external clients is recognized by the admin client's clock,
-/// which records the time on their computer.
+/// Returns whether external clients can connect. A saved session with external clients can be recognized by its `[[clocks]]` entry
+/// for the admin client, which records the time on the clients' computer.
 fn has_applications(root: &ReadTable<'_>) -> bool {
     let has_own = ["producers", "consumers"].into_iter().any(|list| root.get(list).is_some());
     !has_own
@@ -231,12 +233,12 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_
         users,
         end,
     };
-    // Regions are parsed after the processes that they list, and before the racks that are derived from them.
+    // Parse the regions after the processes, because regions list processes. The racks are derived from the regions afterward.
     scope.geography = geography(root, &scope)?;
     set_racks(&mut cluster, &scope.geography);
     scope.racks = cluster.all_racks();
     no_effect.extend(without_effect(&admin_commands));
-    // `[[servers]]` is parsed after the scope is complete, because its tables refer to servers by name.
+    // Parse `[[servers]]` only after all names have been collected, because its tables refer to servers by name.
     cluster.servers = servers(root, &cluster, &scope, &mut no_effect)?;
     let variants = variants(root, cluster.release, settings)?;
     let edition = root.or("edition", 1, |item| item.number(1, EDITION_MAX))?;
@@ -311,7 +313,7 @@ fn kind(root: &ReadTable<'_>, expect: &Expectation) -> Read<ScenarioKind> {
     let Some(item) = root.get("kind") else { return Ok(ScenarioKind::Story) };
     let index = KINDS.iter().position(|kind| *kind == item.written());
     let kind = index.and_then(|index| KIND_VALUES.get(index).copied()).unwrap_or(ScenarioKind::Story);
-    // Without expected counts, a measurement could never fail.
+    // A scenario of kind `measure` must specify expected counts, because it could otherwise never fail.
     if kind == ScenarioKind::Measure && expect.counts.is_empty() {
         let wrong = item.bad("a scenario of kind `measure` requires `counts`");
         return Err(wrong.help("add a key such as counts = { elections = \"<= 2\" } to [expect]"));
@@ -339,8 +341,8 @@ fn duration(root: &ReadTable<'_>) -> Read<Duration> {
     if duration <= DURATION_MAX { Ok(duration) } else { Err(item.bad("`duration` must be at most 30d")) }
 }
 
-/// Configures the admin client from Kafka's defaults, which are 30 s for request.timeout.ms, 100 ms for retry.backoff.ms and 60 s
-/// for default.api.timeout.ms.
+/// Configures the admin client with Kafka's defaults: `request.timeout.ms` is 30 s, `retry.backoff.ms` is 100 ms and
+/// `default.api.timeout.ms` is 60 s.
 fn admin_setup(clients: &ClientNames, profile: Profile, brokers: u16) -> AdminSetup {
     let admin = clients.all.iter().find(|(name, _)| name == ADMIN_ID);
     let process = admin.map(|(_, process)| *process).expect("every scenario has an admin client");

@@ -15,9 +15,9 @@ use crate::scenario::reader::client_names::{ADMIN_ID, is_reserved};
 use crate::scenario::reader::scope::NamesInScope;
 use crate::time::Duration;
 
-/// The maximum number of regions. The limit is low because every pair of regions needs a distance.
+/// The maximum number of regions. The limit is low because a scenario must specify a round-trip time for every pair of regions.
 const REGIONS_MAX: usize = 16;
-/// The maximum round-trip time, which is far greater than between any two places on Earth.
+/// The maximum round-trip time, which far exceeds the round-trip time between any two places on Earth.
 const DISTANCE_MAX: Duration = Duration::from_secs(10);
 /// The maximum length of a name, which matches the limit for application names in a session.
 const NAME_MAX: usize = 60;
@@ -37,7 +37,7 @@ pub(in crate::scenario) fn geography(root: &ReadTable<'_>, scope: &NamesInScope)
     }
     let Some(first) = tables.first() else { return Ok(geography) };
     refuse_racks(root)?;
-    // Parse the distances once all names are known, because a region may refer to a later region.
+    // Parse the round-trip times after all region names are known, because a region may refer to a region that is defined later.
     for table in &tables {
         distances(table, &mut geography)?;
         table.close();
@@ -108,7 +108,7 @@ fn line(root: &ReadTable<'_>, item: &KeyItem<'_>, scope: &NamesInScope) -> Read<
     Ok(Line { far_client: scope.process_named(&to), from, to, distance })
 }
 
-/// Parses a region without its distances. `known` contains the preceding regions.
+/// Parses a region, except for its round-trip times. `known` contains the preceding regions.
 fn region(table: &ReadTable<'_>, known: &Geography, scope: &NamesInScope) -> Read<Region> {
     let item = table.need("name");
     let name = place_name(&item, "region")?;
@@ -146,11 +146,11 @@ fn region(table: &ReadTable<'_>, known: &Geography, scope: &NamesInScope) -> Rea
     Ok(Region { name, machines, distances: BTreeMap::new() })
 }
 
-/// Resolves a name to one process or to the clients of a table with a `count`. Returns an empty list for an external client that
-/// has not connected yet.
+/// Resolves a name to a single process, or to all clients that a table defines with `count`. Returns an empty list for an external
+/// client that has not connected yet.
 fn machines_named(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<Vec<ProcessId>> {
     let name = item.text()?;
-    // A session replaces the characters of a `client.id` that are invalid in a name with `-`.
+    // A live session derives a client's name from its `client.id` by replacing each invalid character with `-`.
     let in_session = name.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-");
     if let Some(process) = scope.process_named(if scope.has_applications { &in_session } else { name }) {
         return Ok(vec![process]);
@@ -177,7 +177,7 @@ fn refuse_racks(root: &ReadTable<'_>) -> Read<()> {
     }
 }
 
-/// Parses the distances of one region, and records each distance in both regions.
+/// Parses the round-trip times from one region to the other regions, and records each time for both directions.
 fn distances(table: &ReadTable<'_>, geography: &mut Geography) -> Read<()> {
     let own = table.need("name").text()?;
     for entry in table.or("distance", Vec::new(), KeyItem::entries)? {
@@ -197,7 +197,7 @@ fn distances(table: &ReadTable<'_>, geography: &mut Geography) -> Read<()> {
     Ok(())
 }
 
-/// Returns an error if a distance does not refer to another region or to the other cluster.
+/// Returns an error if a round-trip time entry names neither another region nor the other cluster.
 fn check_other(own: &str, entry: &TableEntry<'_>, geography: &Geography) -> Read<()> {
     let other = entry.item.key;
     let wrong = |message: String| -> ScenarioError { entry.item.source.mistake(&entry.key_span, message) };
@@ -229,7 +229,7 @@ fn distance(item: &KeyItem<'_>) -> Read<Duration> {
     Ok(distance)
 }
 
-/// Requires a distance for every pair of regions. A missing distance would otherwise silently be treated as zero.
+/// Requires a round-trip time for every pair of regions. A missing value would otherwise be silently treated as zero.
 fn require_distances(tables: &[ReadTable<'_>], geography: &Geography) -> Read<()> {
     for (index, (table, region)) in tables.iter().zip(&geography.regions).enumerate() {
         if let Some(other) = geography.regions.iter().skip(index + 1).find(|other| !region.distances.contains_key(&other.name)) {
@@ -241,8 +241,8 @@ fn require_distances(tables: &[ReadTable<'_>], geography: &Geography) -> Read<()
     Ok(())
 }
 
-/// Adds the clients that no region lists to the first region. The admin client is excluded, because it represents operators, who
-/// can reach the surviving servers from anywhere.
+/// Places every client that has no region in the first region. The admin client is excluded because it represents the operators,
+/// who can reach the surviving servers from anywhere.
 fn add_other_clients(geography: &mut Geography, scope: &NamesInScope) {
     let far_client = geography.line.as_ref().and_then(|line| line.far_client);
     let clients = scope.clients.all.iter().filter(|(name, client)| name != ADMIN_ID && Some(*client) != far_client);

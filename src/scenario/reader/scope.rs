@@ -25,8 +25,8 @@ pub(in crate::scenario) struct NamesInScope {
     pub clients: ClientNames,
     /// The topics from `[[topics]]` and `[[admin]]`, each with its maximum number of partitions.
     pub topics: Vec<(String, u32)>,
-    /// Whether external clients can take part, in which case the scenario does not list all consumer groups. This applies to
-    /// sessions with external clients and to scenarios written for such sessions.
+    /// Whether external clients can connect, in which case the scenario does not list all consumer groups. The flag is set for
+    /// sessions with external clients and for scenarios written for such sessions.
     pub has_applications: bool,
     pub users: Vec<UserSpec>,
     /// The time at which the run ends.
@@ -44,7 +44,7 @@ impl Scenario {
 }
 
 impl NamesInScope {
-    /// Builds the scope of a scenario that has already been parsed.
+    /// Collects the names that an already parsed scenario defines.
     pub(in crate::scenario) fn of(scenario: &Scenario) -> Self {
         let clients = ClientNames::of(scenario);
         Self {
@@ -110,7 +110,7 @@ impl NamesInScope {
         })
     }
 
-    /// Returns the clients of the table with the given ID, if that table has a `count`.
+    /// Returns the clients of the table with the given ID, if that table uses `count` to define several clients.
     pub(in crate::scenario) fn clients_of_table(&self, id: &str) -> Option<&[ProcessId]> {
         self.clients.tables.iter().find(|(name, _)| name == id).map(|(_, clients)| clients.as_slice())
     }
@@ -146,7 +146,7 @@ impl NamesInScope {
         if is_there { Ok(text.to_owned()) } else { Err(self.no_topic(item, text)) }
     }
 
-    /// Parses a topic (`orders`) or a partition (`orders-0`). If a topic is named `orders-0`, the topic takes precedence.
+    /// Parses a topic (`orders`) or a partition (`orders-0`). If a topic named `orders-0` exists, the text refers to that topic.
     pub(in crate::scenario) fn topic_or_partition(&self, item: &KeyItem<'_>) -> Read<(String, Option<PartitionIndex>)> {
         let text = item.text()?;
         if self.topics.iter().any(|(name, _)| name == text) {

@@ -19,7 +19,7 @@ use crate::security::{Acl, AclFilter, CLUSTER_NAME, Operation, ResourceKind, WIL
 
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const NAME_MAX: usize = 64;
-/// The maximum time between the start of a run and either end of a certificate's validity period, which is 100 years.
+/// The maximum time between the start of a run and the start or end of a certificate's validity period. The limit is 100 years.
 const VALIDITY_MAX: i64 = 100 * Validity::USUAL_US;
 
 /// Parses `[[users]]`, and configures the servers to authorize requests.
@@ -61,8 +61,8 @@ fn refuse_key(settings: &[Given<'_>], key: &str) -> Read<()> {
     found.map_or(Ok(()), |given| Err(given.bad_key(format!("`{key}` cannot be changed by a setting"))))
 }
 
-/// Returns whether `name` is a valid user name. The characters are restricted because a served cluster uses user names as file
-/// names.
+/// Returns whether `name` is a valid user name. The allowed characters are restricted because `tribunal serve` uses user names as
+/// file names.
 #[must_use]
 pub fn is_user_name(name: &str) -> bool {
     let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-' | '.');
@@ -214,7 +214,7 @@ fn users_of_clients(root: &ReadTable<'_>, scope: &NamesInScope, settings: &Setti
         ("consumers", &CONSUMER, Some(Owner::Consumer)),
         ("services", &SERVICE, None),
     ];
-    // Skip this pass if possible, because a long session reparses its text for every command.
+    // Avoid scanning the clients for `user` keys if possible, because a long session reparses its scenario text for every command.
     let is_needed = !scope.users.is_empty() || !settings.is_empty() || root.source.text.contains("user");
     for (list, spec, owner) in lists.into_iter().filter(|_| is_needed) {
         for table in root.tables(list, spec)? {

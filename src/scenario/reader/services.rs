@@ -15,7 +15,7 @@ pub(in crate::scenario) fn services(root: &ReadTable<'_>, scope: &NamesInScope, 
         let name = table.need("id").text()?.to_owned();
         let process = scope.process_named(&name).expect("the scope contains every client");
         let start = table.or("start", Instant::ZERO, |item| scope.moment(item))?;
-        // `security` parses this key. It is read here only to mark it as read (see `ReadTable::close`).
+        // The `security` module parses the `user` key. The key is read here only so that `ReadTable::close` sees it as used.
         table.get("user");
         table.close();
         let setup = ServiceSetup { process, name, bootstrap: scope.broker_ids(), variants };

@@ -13,9 +13,9 @@ use crate::time::{Duration, Instant};
 
 /// A constant that separates this random stream from the stream of `[[vary]]`, which starts from the unmodified seed.
 const STREAM: u64 = 0x5357_4152_4D00_0000;
-/// On average, one run in this many omits nothing.
+/// With a probability of 1 / `WHOLE`, a run keeps all clients and all kinds of faults.
 const WHOLE: u64 = 8;
-/// On average, one client in this many is omitted.
+/// Each client is omitted with a probability of 1 / `CLIENTS`.
 const CLIENTS: u64 = 5;
 
 /// The kinds of random faults and the clients that a seed omits.

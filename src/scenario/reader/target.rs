@@ -25,11 +25,11 @@ pub(in crate::scenario) enum AllowedTargets {
     One,
     /// Only servers, because clients have no disks.
     Server,
-    /// Servers and consumers, but not producers, which have no controlled shutdown.
+    /// Servers and consumers. Producers are excluded because they have no controlled shutdown.
     Closable,
-    /// One server, selected by name because a stopped server has no role.
+    /// A single server. The server must be selected by name, because a stopped server has no role.
     Named,
-    /// Any processes, selected by name because a stopped process has no role.
+    /// Any processes. The processes must be selected by name, because a stopped process has no role.
     Down,
     /// Any processes.
     Any,
@@ -173,7 +173,8 @@ fn of_group(scope: &NamesInScope, item: &KeyItem<'_>, role: &str, inner: &str) -
     if role == "coordinator" {
         return Ok(Target::Role(Role::Coordinator(group)));
     }
-    // The role selects every consumer that is configured with the group, even if it has not joined.
+    // The `members` role selects every consumer that is configured with the group ID, including consumers that have not joined the
+    // group.
     let members = scope.members(&group).unwrap_or_default().to_vec();
     Ok(Target::Role(Role::Clients(members)))
 }

@@ -47,11 +47,11 @@ pub(in crate::scenario) fn network(root: &ReadTable<'_>, scope: &NamesInScope) -
         }
         let (one, other) = (one.written().to_owned(), other.written().to_owned());
         let is_same = |(a, b, _): &(String, String, Odds)| (*a == one && *b == other) || (*a == other && *b == one);
-        // An entry applies in both directions, so the order of its racks does not matter.
+        // A latency entry applies in both directions, so the order of its two racks does not matter.
         if between.iter().any(is_same) {
             return Err(item.bad(format!("`between` contains two entries for {one} and {other}")));
         }
-        // Without `latency-quiet`, a pair of racks uses its minimum latency.
+        // If `latency-quiet` is not set, the fixed latency between two racks is the lower bound of their latency range.
         let low = pair(&table.need("latency"))?.0.0;
         let latency = odds_of(&table, "latency", "latency-quiet", Latency { low, high: low, quiet: low }, 1)?;
         table.close();

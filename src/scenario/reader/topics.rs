@@ -73,7 +73,7 @@ fn agree(over: &TableOverlay<'_, '_>, key: &str, value: u32, assigned: u32) -> R
     over.get(key, |item| if value == assigned { Ok(()) } else { Err(wrong(item)) }).map(|_| ())
 }
 
-/// Returns the modeled configuration keys of a topic, each with its last value.
+/// Returns the topic configuration keys that the simulator models. If a key is set several times, the last value is used.
 fn topic_config(
     name: &str,
     item: Option<&KeyItem<'_>>,
@@ -142,8 +142,8 @@ fn assignment(item: &KeyItem<'_>, cluster: &Cluster) -> Read<Vec<Vec<BrokerId>>>
 /// Validates a topic name using Kafka's rules.
 pub(in crate::scenario) fn topic_name(item: &KeyItem<'_>, name: &str) -> Read<String> {
     let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '_' | '-');
-    // Kafka stores each partition in a directory, so it restricts the characters and the length, and forbids `.` and `..`
-    // (`Topic.validate`).
+    // Kafka stores each partition in a directory named after the topic. Kafka therefore restricts the characters and length of a
+    // topic name, and forbids `.` and `..` (`Topic.validate`).
     if name.is_empty() || name == "." || name == ".." || name.len() > NAME_MAX || !name.chars().all(is_legal) {
         let wrong = item.bad(format!("`{name}` is not a valid topic name"));
         return Err(wrong.help("a topic name consists of 1 to 249 characters from a-z, A-Z, 0-9, `.`, `_` and `-`"));

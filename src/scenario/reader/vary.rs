@@ -43,8 +43,9 @@ impl Scenario {
         self.draw(seed).map_or_else(Vec::new, |(_, drawn)| drawn)
     }
 
-    /// Returns the scenario that a run with `seed` uses, after applying [`Scenario::draws`] and removing [`Scenario::left_out`]. If
-    /// two random settings conflict, such as `acks=0` and explicitly enabled idempotence, the later setting is skipped.
+    /// Returns the scenario that a run with `seed` uses. The settings from [`Scenario::draws`] are applied, and the parts in
+    /// [`Scenario::left_out`] are removed. If two random settings conflict, such as `acks=0` and explicitly enabled idempotence,
+    /// the later setting is skipped.
     #[must_use]
     pub fn drawn(&self, seed: u64) -> Cow<'_, Self> {
         let mut drawn = self.draw(seed).map_or(Cow::Borrowed(self), |(scenario, _)| Cow::Owned(scenario));
@@ -73,8 +74,8 @@ impl Scenario {
             }
         }
         let scenario = whole.or_else(|| read(&drawn))?;
-        // Random settings are not added to the user's settings. The seed reproduces them, and expectations are looked up by the
-        // user's settings only.
+        // Do not add the random settings to the user's settings. The seed already reproduces the random settings, and the expected
+        // result is looked up by the user's settings only.
         Some((Self { settings: self.settings.clone(), functions: self.functions, vary: Vec::new(), ..scenario }, drawn))
     }
 

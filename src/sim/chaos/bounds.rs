@@ -7,33 +7,34 @@
 //! to crash, or if its disk is failing or is unknown to the quorum. As an exception, a sole voter may be unavailable.
 //!
 //! **Partition replicas.** Kafka guarantees nothing if a replica loses data while it still counts as in sync. A broker that lost
-//! data in a crash therefore restarts only after the committed metadata shows that it is fenced and in no ISR. Until then, its
-//! replicas count as in sync, or an in-flight AlterPartition request could add them to an ISR.
+//! data in a crash therefore restarts only after the committed metadata shows that it is fenced and in no ISR. Until then, the
+//! broker's replicas may still count as in sync, or an in-flight AlterPartition request could add them to an ISR.
 //!
 //! If no other member of the ISR or ELR has a reliable disk, the broker restarts with all of its written data, and the report says
-//! that the disk was protected. The restored data includes pages that a failed sync left only in the page cache and bytes that a
-//! fault corrupted, because a later power failure or read would otherwise lose them. The last leader of a partition with an empty
-//! ISR is also protected. After an unclean shutdown, the controller removes a broker from the ELR regardless of its disk contents
-//! and falls back to that last leader (KIP-966).
+//! that the disk was protected. The simulator also restores corrupted bytes, as well as pages that a failed sync left only in the
+//! page cache. A later power failure or read would otherwise lose that data. The last leader of a partition with an empty ISR is
+//! also protected. After an unclean shutdown, the controller removes a broker from the ELR regardless of its disk contents and
+//! falls back to that last leader (KIP-966).
 //!
 //! With `protect = "none"`, a partition with a single replica loses whatever its disk loses. Disk faults that can lose data affect
 //! at most `min.insync.replicas - 1` replicas of a partition at a time.
 //!
-//! **Voter disks.** A voter may lose data that it never synced. However, Raft relies on synced data. An entry may be stored on only
-//! a bare majority, so losing it from one disk can lose it for the whole quorum. If a voter may have lost synced data, its disk is
-//! replaced. The new disk has a new directory ID, so the simulated operator replaces the voter (KIP-853). Without `voter-uuid`,
-//! voters never lose synced data.
+//! **Voter disks.** A voter may lose data that it never synced. However, Raft relies on synced data. A committed log entry may be
+//! stored on only a bare majority of the voters, so the whole quorum can lose the entry if one disk loses it. If a voter may have
+//! lost synced data, its disk is replaced. The new disk has a new directory ID, so the simulated operator replaces the voter
+//! (KIP-853). Without `voter-uuid`, voters never lose synced data.
 //!
-//! **Suspect disks.** A disk is suspect while a random fault that can lose data is active on it, and after such a fault has
-//! affected a disk call. The next crash then applies the fault's worst-case loss. Failed syncs, falsely successful syncs and short
-//! reads lose the unsynced data. Corrupted or misdirected bytes lose the whole disk. If a fault has affected a disk call, the
-//! simulated operator triggers that crash when the fault ends. In the meantime, no other replica of the same partitions may shut
-//! down uncleanly, because the controller would treat that replica as lost too.
+//! **Suspect disks.** Some random disk faults can lose data. A disk is *suspect* while such a fault is active, and remains suspect
+//! if the fault has affected a disk call. The next crash then applies the fault's worst-case loss. After a short read, a failed
+//! sync or a sync that falsely reported success, the crash loses the unsynced data. After corruption or a misdirected write, the
+//! crash loses the whole disk. If a fault has affected a disk call, the simulated operator triggers that crash when the fault ends.
+//! In the meantime, no other replica of the same partitions may shut down uncleanly, because the controller would treat that
+//! replica as lost too.
 //!
 //! **Consumers.** Any number of consumers may crash, pause or close.
 //!
-//! Invariant: every check must pass within these limits, except for the data loss that `protect = "none"` allows. A scenario that
-//! exceeds the limits must script its faults.
+//! Invariant: every check must pass within these limits, except for the data loss that `protect = "none"` allows. To exceed these
+//! limits, a scenario must list its faults explicitly in `[[faults]]`.
 
 use super::RandomFaults;
 use crate::config::TopicConfig;
@@ -77,8 +78,8 @@ impl Bounds<'_> {
             return false;
         }
         match kind {
-            // Allow only one clock fault at a time, because ending a drift restores the original rate and would also end any
-            // overlapping drift.
+            // Allow only one clock fault at a time. Ending a clock drift fault restores the original clock rate, which would also
+            // cancel any overlapping drift.
             ChaosKind::ClockJump | ChaosKind::ClockDrift => slot.clock_fault.is_none(),
             // Any number of links may fail, because lost messages never cause Kafka to lose an acknowledged record.
             ChaosKind::Cut | ChaosKind::CutOneWay | ChaosKind::Glitch | ChaosKind::Flap => true,
@@ -105,8 +106,8 @@ impl Bounds<'_> {
         self.possible_voters().iter().all(|voters| self.voters_can_miss(voters, index))
     }
 
-    /// Returns the voter sets that could soon be in effect: the committed set, the newest set, and each of those sets without the
-    /// voters that are being removed.
+    /// Returns the voter sets that could soon be in effect. The candidates are the committed voter set and the newest voter set,
+    /// each with and without the voters that are being removed.
     fn possible_voters(&self) -> Vec<Vec<VoterKey>> {
         let mut sets: Vec<Vec<VoterKey>> = self.roles.voter_sets().map(<[VoterKey]>::to_vec).into();
         let leaving: Vec<VoterKey> = self.removals_in_flight().collect();
@@ -179,8 +180,9 @@ impl Bounds<'_> {
         })
     }
 
-    /// Returns whether a broker can safely shut down uncleanly. The controller then treats the broker's replicas as lost regardless
-    /// of its disk contents (KIP-966), so no other disk with the same partitions may be at risk of losing data.
+    /// Returns whether a broker can safely shut down uncleanly. After an unclean shutdown, the controller treats the broker's
+    /// replicas as lost regardless of the disk's contents (KIP-966). The shutdown is therefore safe only if no other disk with the
+    /// same partitions is at risk of losing data.
     fn may_end_uncleanly(&self, index: ProcessIndex) -> bool {
         let ProcessId::Broker(broker) = self.id(index) else { return true };
         let suspects =
@@ -229,8 +231,8 @@ impl Bounds<'_> {
         let mut must_wait = self.roles.is_unfenced(broker);
         let spares_single = self.setup.spares_single_copies;
         for (_, facts) in self.roles.partitions() {
-            // Kafka guarantees nothing for a partition with a single replica, and the scenario has opted in to seeing the
-            // consequences.
+            // Kafka guarantees nothing for a partition with a single replica, and the scenario has opted in to data loss for such
+            // partitions.
             if facts.replicas.len() == 1 && !spares_single {
                 continue;
             }
@@ -252,15 +254,15 @@ impl Bounds<'_> {
         match fault {
             DiskFault::WriteFailed | DiskFault::ReadFailed | DiskFault::Full | DiskFault::Stalled => CrashKind::Process,
             DiskFault::SyncFailed => CrashKind::Power,
-            // The voter may have lost synced entries, and the quorum relies on those entries as long as the voter keeps its
-            // directory ID.
+            // The voter may have lost synced log entries. Replace its disk, because the quorum relies on those entries as long as
+            // the voter keeps its directory ID.
             DiskFault::SyncLied | DiskFault::ShortRead if is_voter => CrashKind::DiskReplaced,
             DiskFault::SyncLied | DiskFault::ShortRead => CrashKind::Power,
             DiskFault::BitRot | DiskFault::MisdirectedWrite => CrashKind::DiskReplaced,
         }
     }
 
-    /// Returns a controller's voter key, based on its current disk.
+    /// Returns a controller's voter key, which includes the directory ID of its current disk.
     pub(super) fn key_of(&self, process: ProcessId) -> VoterKey {
         let directory = self.setup.is_voter_uuid_on.then(|| directory_of(&self.slots[self.setup.index_of(process)]));
         VoterKey { voter: process, directory }
@@ -277,7 +279,7 @@ fn tolerated(voters: usize) -> usize {
     if voters == 1 { 1 } else { voters.saturating_sub(1) / 2 }
 }
 
-/// Returns the directory ID of the disk in this slot.
+/// Returns the directory ID of a server's current disk.
 fn directory_of(slot: &Slot) -> DirectoryId {
     DirectoryId(slot.formatted_by.0)
 }

@@ -18,8 +18,8 @@ const GLITCH: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::f
 const FLAP: RangeInclusive<Duration> = Duration::from_millis(5)..=Duration::from_millis(300);
 /// The range of durations for a randomly stalled disk call.
 const STALL: RangeInclusive<Duration> = Duration::from_millis(5)..=Duration::from_millis(400);
-/// The number of disk calls that a random stall affects. Log recovery at startup makes hundreds of calls in one turn, so stalling
-/// every call would block the broker long after the fault ends.
+/// The number of disk calls that a random stall affects. Log recovery at startup makes hundreds of consecutive disk calls, so
+/// stalling every call would block the broker long after the fault ends.
 const STALLED_CALLS: u32 = 20;
 /// The range of random message loss rates, as a percentage.
 const LOSS_PERCENT: RangeInclusive<u64> = 1..=15;
@@ -39,7 +39,8 @@ pub(super) enum Drawn {
     Misses(FaultSpec),
 }
 
-/// Generates random faults within the current limits. The generator changes no state other than the random choices.
+/// Generates random faults that stay within Kafka's fault tolerance. Apart from making random choices, the generator does not
+/// modify the simulation.
 pub(super) struct Draw<'w> {
     pub bounds: Bounds<'w>,
     pub choices: &'w mut Choices,
@@ -153,8 +154,8 @@ impl Draw<'_> {
         let mask = Odds::Range { low: 0, high: u64::MAX, quiet: 0 };
         let subject = Subject::of(self.bounds.id(victim)).about(kind as u64);
         let drawn = self.choices.choose(ChoiceKind::FaultTarget, subject, mask);
-        // The two lowest bits select all peers in three out of four cases. Otherwise, each remaining bit selects one peer, with a
-        // minimum of one peer.
+        // The two lowest bits of the random value decide whether to select all peers, which happens three times out of four.
+        // Otherwise, each remaining bit decides whether to select one peer, and at least one peer is always selected.
         let has_all = drawn % 4 != 3;
         let chosen = |number: &usize| has_all || (drawn >> (2 + *number % 62)) & 1 == 1;
         let mut peers = others.iter().enumerate().filter(|(number, _)| chosen(number)).map(|(_, id)| *id).collect::<Vec<_>>();
@@ -164,7 +165,8 @@ impl Draw<'_> {
         peers.into_iter().map(Target::Process).collect()
     }
 
-    /// Chooses an intensity or duration. `what` distinguishes the different choices made for one fault.
+    /// Chooses a random intensity or duration. The `what` argument distinguishes the random choices that are made for the same
+    /// fault.
     fn range(&mut self, what: u64, range: RangeInclusive<u64>) -> u64 {
         let (low, high) = range.into_inner();
         let odds = Odds::Range { low, high, quiet: low + (high - low) / 2 };

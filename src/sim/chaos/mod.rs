@@ -1,11 +1,11 @@
 //! Random fault injection, limited to the failures that Kafka is designed to survive.
 //!
-//! A random crash happens either immediately or partway through the target's next turn. The data that a disk loses is chosen when
-//! the process restarts. No random fault outlasts the `[chaos]` period, except that a controlled shutdown takes as long as it
-//! needs.
+//! A random crash happens either immediately or while the target process is handling its next input. The data that a disk loses is
+//! chosen when the process restarts. No random fault outlasts the `[chaos]` period, except that a controlled shutdown takes as long
+//! as it needs.
 //!
-//! Invariant: the time, kind, target and duration of a random fault are all named choices, so every random fault can be rewritten
-//! as a scripted fault.
+//! Invariant: the time, kind, target and duration of a random fault are all determined by named random choices, so every random
+//! fault can be rewritten as a scripted fault.
 //!
 //! The submodules only read the simulation state, and this file applies their decisions.
 //!
@@ -38,12 +38,13 @@ use crate::time::{Duration, Instant, Trail};
 const ADMIN_PATIENCE: Duration = Duration::from_secs(60);
 /// The interval between checks of whether a crashed process may restart.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(10);
-/// The maximum number of effects that a process completes in its next turn before a random crash.
+/// The maximum number of effects, such as sending a message, that a process performs before a random crash takes place.
 const CRASH_POINTS: u64 = 6;
-/// The state of random fault injection, apart from the disk state stored in each process's slot.
+/// The state of random fault injection. The state of each disk is stored separately, in the process's `Slot`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RandomFaults {
-    /// The voters that an admin command is removing, each with the time at which the admin client stops retrying.
+    /// The voters that admin commands are removing. Each voter is paired with the time at which the admin client stops retrying the
+    /// removal.
     removed_voters: Vec<(VoterKey, Instant)>,
 }
 
@@ -57,15 +58,15 @@ impl RandomFaults {
     }
 }
 
-/// Chooses how many effects of its next turn a process completes before crashing. A result of 0 means that the process crashes
-/// immediately.
+/// Chooses how many effects, such as sending a message, a process performs for its next input before it crashes. A result of 0
+/// means that the process crashes immediately.
 pub(super) fn draw_crash_point(choices: &mut Choices, victim: ProcessId) -> u32 {
     let subject = Subject::of(victim);
     let point = choices.choose(ChoiceKind::CrashPoint, subject, Odds::Range { low: 0, high: CRASH_POINTS, quiet: 0 });
     u32::try_from(point).expect("a crash point fits in a u32")
 }
 
-/// Returns the crash point of a scripted crash, which is 0 unless the choice is pinned.
+/// Returns how many effects a process performs before a scripted crash. The result is 0 unless the scenario pins this choice.
 pub(super) fn pinned_crash_point(choices: &mut Choices, victim: ProcessId) -> u32 {
     let subject = Subject::of(victim);
     let (_, nth) = choices.choose_counted(ChoiceKind::CrashPoint, subject, Odds::one_of(1));
@@ -145,7 +146,7 @@ impl World {
         }
     }
 
-    /// Marks a server's disk as suspect after a fault affects a disk call.
+    /// Records that a server's disk may have lost data, because a fault has affected a disk call.
     pub(super) fn suspect_disk(&mut self, index: ProcessIndex, fault: FaultIndex, struck: DiskFault) {
         let loss = self.bounds().worst_loss(index, struck);
         if !is_random(fault) || loss == CrashKind::Process {
@@ -155,7 +156,7 @@ impl World {
         slot.suspected_loss = Some(slot.suspected_loss.map_or(loss, |old| worse(old, loss)));
     }
 
-    /// When a random fault ends, powers off the servers whose disks the fault made suspect.
+    /// When a random disk fault ends, powers off the servers whose disks may have lost data because of that fault.
     pub(super) fn retire_disks(&mut self, fault: FaultIndex, victims: &[Instance]) {
         for victim in victims.iter().copied() {
             self.end_disk_fault(fault, victim.index);

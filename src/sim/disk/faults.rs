@@ -1,9 +1,9 @@
 //! The rules that make disk calls fail, and the record of the affected calls.
 //!
-//! A rule applies to every matching call until it has fired `left` times or is removed. Some faults need random values, such as the
-//! length of a partial write, the bit to flip or the destination of a misdirected write. Those values are derived from the rule's
-//! `luck` seed and the number of times that the rule has fired. The same rule therefore always has the same effect on the same
-//! sequence of calls.
+//! A rule applies to every matching call until its `left` counter reaches zero or the rule is removed. Some faults need random
+//! values, such as the length of a partial write, the bit to flip or the destination of a misdirected write. Those values are
+//! derived from the seed in the rule's `luck` field and the number of times that the rule has fired. The same rule therefore always
+//! has the same effect on the same sequence of calls.
 
 use xxhash_rust::xxh64::xxh64;
 
@@ -20,7 +20,7 @@ pub const SECTOR_BYTES: u64 = 512;
 pub enum RuleScope {
     /// Matches the segment files of a partition in any log directory.
     Segments(TopicPartition),
-    /// Matches all files with this name, including their temporary replacement files.
+    /// Matches all files with this name, including the temporary files that are written to replace them.
     Name(FileName),
     /// Matches a directory's files and entries.
     Folder(Folder),

@@ -1,10 +1,11 @@
-//! A file on a simulated disk, stored as a list of appended chunks plus the length that is durable.
+//! A file on a simulated disk. The file is stored as a list of appended chunks, along with the length of its durable prefix.
 //!
 //! After a failed sync, the page cache may mark pages as clean even though they never reached the device (`falsely_clean`). Reads
 //! still return those pages, but a power failure loses them even if a later sync succeeded.
 //!
-//! Invariant: `synced` never exceeds the file length, no falsely clean range extends beyond `synced`, and the chunks are contiguous
-//! from position 0. Chunks are grouped into shared 64 KB blocks, so cloning, truncating and reading do not copy the payload.
+//! Invariant: `synced` never exceeds the file length, no range in `falsely_clean` extends beyond `synced`, and the chunks are
+//! contiguous from position 0. Chunks are grouped into shared 64 KB blocks, so cloning, truncating and reading do not copy the
+//! payload.
 //!
 //! A simulated power failure never undoes a truncation, because journaling file systems order truncations before later writes.
 
@@ -15,7 +16,7 @@ use bytes::{Bytes, BytesMut};
 
 use crate::time::Timestamp;
 
-/// The block size at which a new block is started.
+/// The size in bytes at which a block is full and a new block is started.
 const BLOCK_BYTES: u64 = 64 * 1024;
 
 #[derive(Clone, Debug, Default)]
@@ -56,8 +57,8 @@ impl DiskFile {
     /// Appends a chunk and returns its position.
     pub(super) fn append(&mut self, bytes: Bytes) -> u64 {
         let at = self.length;
-        // Do not store an empty chunk, because chunks are looked up by position and it would share its position with the next
-        // chunk.
+        // Do not store an empty chunk. Chunks are looked up by position, and an empty chunk would have the same position as the
+        // next chunk.
         if bytes.is_empty() {
             return at;
         }
@@ -168,8 +169,8 @@ impl DiskFile {
         self.overwritten.is_empty()
     }
 
-    /// Simulates a power failure that keeps the first `kept` unsynced bytes, except for the range `torn`. Lost ranges in the middle
-    /// of the file read as zeros. Returns the number of bytes lost.
+    /// Simulates a power failure. The first `kept` unsynced bytes survive, except for the bytes in the range `torn`. Lost ranges in
+    /// the middle of the file read as zeros. Returns the number of bytes lost.
     pub(super) fn lose_power(&mut self, kept: u64, torn: Option<Range<u64>>) -> u64 {
         let before = self.length;
         let synced = self.synced;

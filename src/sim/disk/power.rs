@@ -15,16 +15,17 @@ pub struct Loss {
     pub bytes: u64,
 }
 
-/// Decides which unsynced data survives a power failure. The simulator makes each decision a named random choice, whereas tests
-/// supply fixed decisions.
+/// Decides which unsynced data survives a power failure. The simulator implements this trait with named random choices, whereas
+/// tests supply fixed decisions.
 pub trait PowerLuck {
     /// Returns whether the next unsynced operation in a log directory survives. `folder` is the affected subdirectory.
     fn folder_survives(&mut self, folder: Folder) -> bool;
     /// Returns whether the next unsynced operation on a directory entry survives. `file` is the affected entry.
     fn entry_survives(&mut self, file: FilePath) -> bool;
-    /// Returns how many of the `unsynced` bytes at the end of a file survive.
+    /// Returns the number of unsynced bytes at the end of a file that survive. The result is at most `unsynced`.
     fn bytes_kept(&mut self, file: FilePath, unsynced: u64) -> u64;
-    /// Chooses one of the `sectors` surviving unsynced sectors to lose anyway, or returns `None` to keep them all.
+    /// Chooses a sector to lose from the unsynced data that would otherwise survive, which simulates a torn write. `sectors` is the
+    /// number of candidate sectors. Returns `None` if no sector is lost.
     fn torn_sector(&mut self, file: FilePath, sectors: u64) -> Option<u64>;
 }
 

@@ -49,8 +49,8 @@ impl SimDisk {
             | DiskFault::ShortRead
             | DiskFault::BitRot
             | DiskFault::Stalled => {
-                // Of these faults, only a failed write can affect an append (see `can_strike`). The write may leave a prefix of its
-                // bytes in the file.
+                // The only remaining fault that can affect an append is a failed write (see `can_strike`). A failed write may leave
+                // a prefix of its bytes in the file.
                 let there = usize::try_from(strike.draw(0, (bytes.len() as u64).saturating_sub(1))).unwrap_or(0);
                 self.faults.note(file, strike, None);
                 self.put(file, bytes.slice(..there))?;
@@ -59,7 +59,7 @@ impl SimDisk {
         }
     }
 
-    /// Writes the bytes intended for one file at a random sector of a random file in the same log directory.
+    /// Simulates a misdirected write, which stores the bytes at a random sector of a random file in the same log directory.
     fn misdirect(&mut self, meant: FilePath, bytes: &Bytes, strike: Strike) {
         let mut files: Vec<FilePath> = Vec::new();
         for (folder, entries) in &self.folders {

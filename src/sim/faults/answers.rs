@@ -7,7 +7,8 @@
 //! Overlapping response faults all take effect. Delays are added together. If two faults would both reject or drop the same call,
 //! the second fault applies to the next call instead.
 //!
-//! A single call from an external client can map to several simulated requests or to none (see [`World::begin_call`]).
+//! A single API call from an external client can map to any number of simulated requests, including zero (see
+//! [`World::begin_call`]).
 //!
 //! Invariant: this module holds state only while a response fault is active or an affected call is still in progress.
 
@@ -35,7 +36,7 @@ pub(in crate::sim) struct AnswerFaults {
     struck: SortedMap<ConnectionNumber, CallHarm>,
     /// The delayed responses, each with the server that will send it.
     late: SortedMap<ConnectionNumber, (ProcessIndex, Outgoing)>,
-    /// The external calls that map to several simulated requests or to none.
+    /// The calls from external clients that do not map to exactly one simulated request.
     calls: SortedMap<ConnectionNumber, CallInParts>,
 }
 
@@ -63,11 +64,11 @@ struct CallInParts {
     api: u8,
     /// Whether the call's first request has arrived, at which point the call's outcome is decided.
     is_decided: bool,
-    /// Whether the next response represents the response to the whole call.
+    /// Whether the next simulated response on the connection is treated as the response to the whole API call.
     is_ending: bool,
 }
 
-/// The properties of a call that a response fault matches against.
+/// The properties of an API call that determine whether a response fault applies.
 struct Call<'c> {
     api: u8,
     client: &'c str,
@@ -125,7 +126,7 @@ impl AnswerFaults {
         }
     }
 
-    /// Marks a multi-request call as ready to respond. Returns whether a fault may affect the response.
+    /// Records that the response to a multi-request call is ready. Returns whether a fault may affect the response.
     pub(in crate::sim) fn end_call(&mut self, connection: ConnectionNumber) -> bool {
         let is_struck = self.struck.get_mut(&connection).is_some_and(|harm| {
             // The rejection has already been applied.
@@ -160,7 +161,7 @@ impl AnswerFaults {
         unsent.into_iter().map(|(_, (_, outgoing))| outgoing).collect()
     }
 
-    /// Decides which faults apply to a call. Every matching fault counts the call.
+    /// Decides which response faults apply to an API call. Every fault that matches the call increments its call counter.
     fn decide(&mut self, call: &Call<'_>) -> CallHarm {
         let mut harm = CallHarm::default();
         for rule in self.rules.iter_mut().filter(|rule| rule.means(call)) {
@@ -266,7 +267,8 @@ impl World {
         let Some((server, outgoing)) = late else { return };
         let slot = &mut self.slots[server];
         if slot.pauses > 0 {
-            // A paused process cannot send, so queue the response with its other pending effects until `resume` runs.
+            // A paused process cannot send, so add the response to the process's pending effects. The response is sent when the
+            // process resumes.
             slot.is_busy = true;
             slot.pending_effects.push(Effect::Send(outgoing));
             return;

@@ -1,7 +1,7 @@
 //! Injects disk faults, reports the affected disk calls, and deletes files while a server is down.
 //!
-//! Invariant: each affected disk call produces an event in the turn that made the call, and counts toward the impact of the
-//! corresponding fault.
+//! Invariant: each affected disk call produces an event in the same state machine step that made the call. The call also counts
+//! toward the impact of the corresponding fault.
 
 use std::sync::Arc;
 
@@ -41,8 +41,8 @@ impl World {
         let subject = Subject::of(self.id(index)).about(spec.kind as u64);
         let odds = Odds::Range { low: 0, high: u64::MAX, quiet: 0 };
         let luck = self.choices.choose(ChoiceKind::DiskFault, subject, odds);
-        // Record the worst-case loss now, because the limits on random faults must account for it before the fault affects any
-        // call.
+        // Record the worst-case data loss now. The limits on random faults must account for this loss even before the fault has
+        // affected any disk call.
         if is_random(id) {
             let worst_loss = self.bounds().worst_loss(index, spec.kind);
             self.slots[index].disk_fault = Some(RandomDiskFault { fault: id, worst_loss });

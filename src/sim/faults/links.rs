@@ -83,8 +83,8 @@ impl LinkFaults {
         self.0.iter().find(|other| other.effect == LinkEffect::Cut && other.holds(from, to)).map(|cut| cut.fault)
     }
 
-    /// Returns the combined effect of the active faults on a message whose link is not partitioned. `message` is `None` for a
-    /// connection reset.
+    /// Returns the combined effect of the active link faults, other than network partitions, on a message. `message` is `None` for
+    /// a connection reset.
     #[inline]
     pub(in crate::sim) fn for_message(&self, from: ProcessIndex, to: ProcessIndex, message: Option<MessageSpec>) -> MessageFaults {
         let mut faults = MessageFaults::default();
@@ -93,8 +93,9 @@ impl LinkFaults {
             if only.is_some() && *only != message {
                 continue;
             }
-            // A single random choice decides the message's fate, and the event identifies a single fault. The highest probability
-            // therefore wins instead of the probabilities being added, and ties go to the first fault.
+            // A single random choice decides whether the message is affected, and the resulting event names a single fault. The
+            // probabilities of overlapping faults are therefore not added. The fault with the highest probability applies, and ties
+            // go to the first fault.
             let likelier = |old: Option<(FaultIndex, u32)>, ppm| old.filter(|(_, old)| *old >= ppm).or(Some((*fault, ppm)));
             match *effect {
                 LinkEffect::Cut => {}

@@ -51,13 +51,13 @@ pub(super) enum FaultTask {
     Connect(ConnectionNumber),
     /// Sends a response that a fault has delayed.
     Answer(ConnectionNumber),
-    /// Expires the certificate with the given index in the scenario.
+    /// Marks a certificate as expired. The value is the certificate's index in the scenario.
     Expire(u32),
 }
 
 impl FaultTask {
-    /// Returns the sort key for tasks that are due at the same instant. Faults run first in file order, followed by connection
-    /// tasks and finally by the generation of random faults.
+    /// Returns the sort key for tasks that are due at the same instant. Faults run first, in the order of the scenario file.
+    /// Connection tasks run next, and random faults are generated last.
     pub(super) fn order(self) -> u64 {
         match self {
             Self::Strike(fault) => u64::from(fault.0) * 2,
@@ -108,7 +108,7 @@ impl Faults {
         fault
     }
 
-    /// Returns whether an index is still available for another random fault.
+    /// Returns whether another random fault can be added without exhausting the range of fault indexes.
     pub(super) fn may_add_random(&self) -> bool {
         self.random.len() < FAULTS_MAX
     }
@@ -155,7 +155,8 @@ impl Faults {
         effects.collect()
     }
 
-    /// Iterates over the scripted faults and then the random faults. The flag is true for a random fault.
+    /// Iterates over the scripted faults and then the random faults. Each fault is paired with a flag that is true if the fault is
+    /// random.
     fn iter(&self) -> impl Iterator<Item = (&FaultRecord, bool)> {
         self.scripted.iter().map(|record| (record, false)).chain(self.random.iter().map(|record| (record, true)))
     }

@@ -35,7 +35,8 @@ impl World {
     /// Schedules the faults that this event triggers.
     pub(in crate::sim) fn trigger_faults(&mut self, index: ProcessIndex, at: Instant, fact: &Fact) {
         for due in self.faults.triggers.observe(index, self.slots[index].id, at, fact, &self.roles) {
-            // The turn that emitted the event has already run at this instant, so the fault fires at least 1 µs later.
+            // The process that emitted the triggering event has already run at this instant, so the fault fires at least 1 µs
+            // later.
             self.schedule_fault(self.now.plus(due.delay.max(Duration(1))), FaultTask::Strike(due.fault));
         }
     }
@@ -71,7 +72,8 @@ impl World {
             self.emit(ProcessId::World, Trail::NONE, FaultFact::FaultMissed { fault });
             return;
         }
-        // Resolve the processes and links before changing anything, because a crash could move a role that the fault targets.
+        // Resolve the affected processes and links before changing anything, because a crash could change which process has a
+        // targeted role.
         let targets = self.targets().resolve_all(spec.action.victims());
         let link_fault = self.targets().link_fault(fault, &spec.action);
         let target = if let [only] = targets.as_slice() { Some(self.id(*only)) } else { None };
@@ -142,7 +144,8 @@ impl World {
         let keeps_victims_down = matches!(spec.action, FaultAction::Crash { .. } | FaultAction::Disk { .. });
         if keeps_victims_down && is_random(fault) {
             self.retire_disks(fault, &victims);
-            // Keep the server down while the committed metadata still lists its lost replicas as in sync (see `chaos::bounds`).
+            // Keep the server down while the committed metadata still lists the replicas that it lost as in sync (see
+            // `chaos::bounds`).
             if !self.may_restart(fault, victims.first().copied()) {
                 return self.schedule_fault(self.now.plus(RETRY_INTERVAL), FaultTask::Heal(fault));
             }
@@ -163,7 +166,7 @@ impl World {
                     self.restart(index, Some(fault), trail);
                 }
                 FaultAction::Crash { .. } => {
-                    // If the process never ran a turn during the fault, its crash is still pending and must be canceled.
+                    // If the process handled no input during the fault, its crash is still pending and must be canceled.
                     let slot = &mut self.slots[index];
                     slot.pending_crash = slot.pending_crash.filter(|crash| crash.fault != fault);
                 }
@@ -171,13 +174,13 @@ impl World {
                     self.faults.add_impact(Some(fault), |impact| impact.stopped = impact.stopped.plus(span));
                     self.resume(index, trail);
                 }
-                // Clocks belong to the hardware, so restore them regardless of which incarnation is running, if any.
+                // Clocks belong to the hardware, so restore them even if the process has restarted or is down.
                 FaultAction::ClockJump { by_us, .. } => self.jump_clock(index, by_us.saturating_neg(), None, trail),
                 FaultAction::ClockDrift { .. } => self.drift_clock(index, self.setup.first_drift(index), None, trail),
                 FaultAction::Disk { .. } => {
                     self.end_disk_fault(fault, index);
-                    // A broker halts when its disk fails. The simulator restarts the broker after a random fault, but a scripted
-                    // fault needs a scripted restart.
+                    // A broker halts when its disk fails. After a random disk fault, the simulator restarts the broker
+                    // automatically. After a scripted disk fault, the scenario must restart the broker.
                     if is_random(fault) && !is_up && !self.faults.holds_down(self.slots.instance(index)) {
                         self.restart(index, Some(fault), trail);
                     }
@@ -243,13 +246,14 @@ impl World {
         slot.clock_fault = fault;
         let offset_us = slot.clock.offset_us(self.now);
         self.emit(self.id(index), trail, WorldFact::ClockSet { offset_us, drift_ppm });
-        // Deadlines use the process's local clock, so changing the drift changes the true time at which they fire.
+        // Deadlines use the process's local clock, so changing the drift changes the global simulated time at which the deadlines
+        // fire.
         self.set_deadline_timer(index, self.now);
     }
 
-    /// Crashes a process, either immediately or, for a random fault, possibly partway through its next turn.
+    /// Crashes a process. A random fault may postpone the crash until the process is partway through handling its next input.
     fn begin_crash(&mut self, fault: FaultIndex, index: ProcessIndex, kind: CrashKind, trail: Trail) {
-        // A scripted crash happens exactly at its scheduled time unless its crash point is pinned.
+        // A scripted crash happens exactly at its scheduled time, unless a pinned choice postpones it.
         let draw = if is_random(fault) { draw_crash_point } else { pinned_crash_point };
         let last_effect = draw(&mut self.choices, self.slots[index].id);
         if last_effect == 0 || !self.slots[index].is_up {

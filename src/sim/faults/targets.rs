@@ -34,15 +34,15 @@ impl Targets<'_> {
         targets.iter().chain(others).map(ids).collect()
     }
 
-    /// Returns a process that is currently on both sides of a link fault because it matches a role.
+    /// Returns a process that is currently at both ends of a link fault, which can happen if one end is specified as a role.
     pub(crate) fn on_both_sides(&self, action: &FaultAction) -> Option<ProcessId> {
         let (from, to) = action.sides()?;
         let to = self.resolve_all(to);
         self.resolve_all(from).into_iter().find(|index| to.contains(index)).map(|index| self.setup.id(index))
     }
 
-    /// Builds the link fault for an action. Returns `None` if the action does not affect links or if either side matches no
-    /// process.
+    /// Builds the link fault for an action. Returns `None` if the action does not affect links or if either end of the link matches
+    /// no process.
     pub(super) fn link_fault(&self, fault: FaultIndex, action: &FaultAction) -> Option<LinkFault> {
         let (from, to, is_both_ways, effect, only) = match action {
             FaultAction::Cut { from, to, one_way } => (from, to, !one_way, LinkEffect::Cut, None),

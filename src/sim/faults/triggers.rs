@@ -38,7 +38,8 @@ impl Triggers {
         fact: &Fact,
         roles: &Roles,
     ) -> Vec<WaitingFault> {
-        // Count client actions even if no fault is waiting, because a fault that is added later counts from the start of the run.
+        // Count client actions even if no fault is waiting. A fault may be added later, and its trigger counts actions from the
+        // start of the run.
         let done = if let Fact::Client(fact) = fact {
             if self.actions.len() <= index.as_usize() {
                 self.actions.resize(index.as_usize() + 1, ActionCounter::default());

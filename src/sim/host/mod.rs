@@ -1,10 +1,10 @@
 //! Hosts, which drive the simulation loop.
 //!
-//! A host runs the turns of a simulation but makes no decisions, so all three hosts produce the same trace.
+//! A host steps the state machines of a simulation but makes no decisions, so all three hosts produce the same trace.
 //!
 //! * `plain` is a simple loop.
 //! * `inline` runs the same loop in a madsim task. madsim intercepts the system clock and random number generator, so a state
-//!   machine that uses either of them produces a different trace hash than on `plain`.
+//!   machine that uses either of them produces a different trace hash than it does on the `plain` host.
 //! * `nodes` runs each process as a madsim node whose task owns the state machine. A crash kills the node.
 //!
 //! The `inline` and `nodes` hosts require `--cfg madsim` and the `madsim` feature. In other builds, [`HostKind::available`] returns

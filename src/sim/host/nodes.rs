@@ -20,9 +20,9 @@ use crate::sim::world::{ProcessChange, Turn, World};
 /// The state that the host shares with the tasks of its nodes.
 struct Shared {
     world: Mutex<World>,
-    /// The mailbox that delivers the next turn to each process's task.
+    /// For each process, the mailbox that delivers the next [`Turn`] to the process's task.
     turns: Vec<Mailbox<Turn>>,
-    /// The mailbox through which a task returns its completed turn.
+    /// The mailbox through which a task returns its completed [`Turn`].
     finished: Mailbox<Turn>,
     /// Signals that a task was dropped.
     dropped: Mailbox<()>,
@@ -70,7 +70,7 @@ async fn run_turns(world: World, mut events: EventSender) -> RunSummary {
         };
         madsim::time::advance(Duration::from_micros(now.since(madsim_now).0));
         madsim_now = now;
-        // Update the nodes before running the turn, because the turn may belong to a process that has just started.
+        // Start and kill the madsim nodes first, because the next input may be for a process that has just started.
         follow(&shared, &mut nodes, changes).await;
         let Some(turn) = turn else { break };
         shared.turn_of(turn.process_index()).put(turn);

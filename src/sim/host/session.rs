@@ -1,4 +1,4 @@
-//! A run that the caller advances manually, used for interactive stepping, forks and dumps.
+//! A simulation run that the caller advances manually, in order to step through it, fork it or dump its state.
 
 use super::{HostKind, Observer, RunOptions, RunSummary, plain, summary};
 use crate::ids::Step;
@@ -20,14 +20,15 @@ impl Session {
         Self { world: World::new(scenario, options.seed, &options.pins, true) }
     }
 
-    /// Runs one turn. Returns `false` if the run is over.
+    /// Advances the run until one process has handled one input. Returns `false` if the run is over.
     pub fn turn(&mut self, observe: Observer<'_>) -> bool {
         let is_running = plain::turn(&mut self.world);
         self.world.drain(observe);
         is_running
     }
 
-    /// Runs through the turn that emits the event numbered `step`. Returns `false` if the run ends before that event.
+    /// Advances the run until the event numbered `step` has been emitted and its process has finished handling the current input.
+    /// Returns `false` if the run ends before that event.
     pub fn run_to_step(&mut self, step: Step, observe: Observer<'_>) -> bool {
         while self.world.next_step() <= step {
             if !self.turn(observe) {
@@ -38,14 +39,14 @@ impl Session {
         true
     }
 
-    /// Runs all turns up to and including the simulated time `at`. Returns `false` if the run is over.
+    /// Advances the run up to and including the simulated time `at`. Returns `false` if the run is over.
     pub fn run_to_time(&mut self, at: Instant, observe: Observer<'_>) -> bool {
         while let Some(mut turn) = self.world.begin_by(at) {
             self.world.step(&mut turn);
             self.world.end(turn);
             self.world.drain(observe);
         }
-        // Faults and lost messages can emit events after the last turn.
+        // Faults and lost messages can emit events after the last state machine step.
         self.world.drain(observe);
         !self.world.is_over()
     }

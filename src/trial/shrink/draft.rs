@@ -43,8 +43,8 @@ const COMMENTARY: [&str; 8] = ["story", "fixed-by", "sources", "kind", "expect",
 pub(super) struct Draft(pub(super) Table);
 
 impl Draft {
-    /// Creates a draft of the scenario as it runs with `seed`. The draft includes any overridden settings and omits the descriptive
-    /// keys. Returns `None` if the scenario cannot be expressed as text.
+    /// Creates an editable copy of the scenario as it runs with `seed`. The copy includes any overridden settings and omits the
+    /// keys that only describe the scenario. Returns `None` if the scenario cannot be expressed as text.
     pub(super) fn of(scenario: &Scenario, seed: u64) -> Option<Self> {
         let drawn = scenario.drawn(seed);
         let mut draft = Self(scenario.text.parse().ok()?);
@@ -73,8 +73,8 @@ impl Draft {
         }
     }
 
-    /// Adds a setting to the draft. A historical behavior goes into `[variants]`, and any other setting becomes a `[[vary]]` entry
-    /// with a single value.
+    /// Adds a setting to the scenario. A switch for an older Kafka behavior goes into `[variants]`, and any other setting becomes a
+    /// `[[vary]]` entry with a single value.
     fn with_setting(self, key: &str, value: &str) -> Self {
         let mut named = self.clone();
         let variants = named.0.entry("variants").or_insert_with(|| Value::Table(Table::new()));

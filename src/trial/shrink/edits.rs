@@ -1,5 +1,5 @@
-//! The edits that shrinking tries. Each function returns candidate drafts that contain one change, and the search runs the
-//! candidates to see which still fail.
+//! The edits that shrinking tries. Each function returns candidate scenarios that contain one change, and the search runs the
+//! candidates to see which ones still fail.
 
 use toml::{Table, Value};
 
@@ -7,14 +7,15 @@ use super::draft::Draft;
 use crate::scenario::{read_time, time_text};
 use crate::time::Duration;
 
-/// The lists from which elements can be removed. The lists that cause the most events come first.
+/// The scenario's lists from which shrinking can remove elements. The lists whose elements cause the most events come first.
 pub(super) const LISTS: [&str; 10] =
     ["faults", "admin", "consumers", "producers", "topics", "servers", "clocks", "vary", "choices", "network"];
 
 /// The units to which times are rounded, in microseconds, largest first.
 const ROUND: [u64; 4] = [1_000_000, 100_000, 10_000, 1_000];
 
-/// Returns drafts that each omit `size` consecutive elements of `list`, along with everything that refers to those elements.
+/// Returns candidate scenarios that each omit `size` consecutive elements of `list`, along with everything that refers to those
+/// elements.
 pub(super) fn without_neighbours(draft: &Draft, list: &str, size: usize) -> Vec<Draft> {
     let count = draft.count(list);
     let starts = (0..count).step_by(size.max(1));
@@ -33,8 +34,8 @@ pub(super) fn without_neighbours(draft: &Draft, list: &str, size: usize) -> Vec<
     removed.collect()
 }
 
-/// Returns drafts that each disable `size` consecutive clients. Unlike removing a client, disabling it preserves the numbers of
-/// later clients and therefore their random choices.
+/// Returns candidate scenarios that each disable `size` consecutive clients. Removing a client would renumber the later clients and
+/// change their random choices, but disabling a client does not.
 pub(super) fn with_silent_neighbours(draft: &Draft, list: &str, size: usize) -> Vec<Draft> {
     let Some(end) = time_of(&draft.0, "duration") else { return Vec::new() };
     let starts = (0..draft.count(list)).step_by(size.max(1));
@@ -59,8 +60,8 @@ fn name_of(table: &Value) -> Option<String> {
     table.get("name").or_else(|| table.get("id")).and_then(Value::as_str).map(str::to_owned)
 }
 
-/// Removes everything that depends on `name`, such as the producers of a topic or a fault with no other target. A region is kept
-/// but no longer lists the removed client.
+/// Removes everything that depends on `name`, such as a topic's producers or any fault that has no other target. A region that
+/// lists a removed client is kept, and only the client's name is removed from it.
 fn remove_users(draft: &mut Draft, name: &str) {
     let regions = draft.0.get_mut("regions").and_then(Value::as_array_mut).into_iter().flatten();
     for machines in regions.filter_map(|region| region.get_mut("machines")?.as_array_mut()) {
@@ -87,12 +88,12 @@ fn mentions(value: &Value, name: &str) -> bool {
     }
 }
 
-/// Returns drafts that each omit one value.
+/// Returns candidate scenarios that each omit one TOML value.
 pub(super) fn without_values(draft: &Draft) -> Vec<Draft> {
     variations(&Value::Table(draft.0.clone()), true, &|_| Vec::new()).into_iter().filter_map(draft_of).collect()
 }
 
-/// Returns drafts that each round one time or reduce one number.
+/// Returns candidate scenarios in which one time is rounded or one number is reduced.
 pub(super) fn with_simpler_values(draft: &Draft) -> Vec<Draft> {
     variations(&Value::Table(draft.0.clone()), false, &simpler).into_iter().filter_map(draft_of).collect()
 }
@@ -165,7 +166,8 @@ fn simpler(value: &Value) -> Vec<Value> {
     }
 }
 
-/// Returns drafts that end sooner, shortest first. Faults and admin commands that would start after the new end are removed.
+/// Returns candidate scenarios that end sooner, shortest first. Faults and admin commands that would start after the new end are
+/// removed.
 pub(super) fn sooner(draft: &Draft) -> Vec<Draft> {
     let Some(duration) = time_of(&draft.0, "duration") else { return Vec::new() };
     let parts = [1, 2, 4, 6, 8, 9].map(|tenths| Duration(duration.0 * tenths / 10));
@@ -215,8 +217,8 @@ fn ends_at(draft: &Draft, end: Duration) -> Draft {
 /// The amounts by which faults are moved, in microseconds, smallest first.
 const MOVES: [i64; 12] = [1_000, -1_000, 5_000, -5_000, 20_000, -20_000, 50_000, -50_000, 100_000, -100_000, 200_000, -200_000];
 
-/// Returns drafts in which one fault fires slightly earlier or later. Disabling randomness shifts the timing of the run, and moving
-/// a fault can compensate for the shift.
+/// Returns candidate scenarios in which one fault fires slightly earlier or later. Disabling randomness shifts the timing of the
+/// run, and moving a fault can compensate for the shift.
 pub(super) fn with_moved_fault(draft: &Draft) -> Vec<Draft> {
     let moves = MOVES.into_iter().flat_map(|by| (0..draft.count("faults")).map(move |fault| (fault, by)));
     let moved = moves.filter_map(|(fault, by)| {
@@ -229,7 +231,8 @@ pub(super) fn with_moved_fault(draft: &Draft) -> Vec<Draft> {
     moved.collect()
 }
 
-/// Returns drafts in which everything happens earlier, largest shift first. Removing idle time saves heartbeat and fetch events.
+/// Returns candidate scenarios in which everything happens earlier, starting with the largest shift. Removing idle time reduces the
+/// number of heartbeat and fetch events.
 pub(super) fn earlier(draft: &Draft) -> Vec<Draft> {
     let Some(duration) = time_of(&draft.0, "duration") else { return Vec::new() };
     let parts = [8, 6, 5, 4, 3, 2, 1].map(|tenths| duration.0 * tenths / 10 / 100_000 * 100_000);
@@ -241,8 +244,8 @@ pub(super) fn earlier(draft: &Draft) -> Vec<Draft> {
     shifted.collect()
 }
 
-/// Returns drafts that each shorten one gap between scheduled actions, longest gap first. Even an idle cluster generates heartbeat
-/// and fetch events.
+/// Returns candidate scenarios that each shorten one gap between scheduled actions, starting with the longest gap. Shorter gaps
+/// help because even an idle cluster generates heartbeat and fetch events.
 pub(super) fn closer(draft: &Draft) -> Vec<Draft> {
     let tables = ["faults", "admin"].into_iter().filter_map(|list| draft.0.get(list)?.as_array()).flatten();
     let mut times: Vec<Duration> = tables.filter_map(|table| time_of(table.as_table()?, "at")).collect();
@@ -268,7 +271,7 @@ fn shift(table: &mut Table, by: Duration) {
     shift_after(table, Duration::ZERO, by);
 }
 
-/// Moves every point in time after `from` earlier by `by`, but never to before `from`.
+/// Subtracts `by` from every scheduled time after `from`. No time is moved to before `from`.
 fn shift_after(table: &mut Table, from: Duration, by: Duration) {
     for (key, value) in table.iter_mut() {
         match value {
@@ -284,7 +287,7 @@ fn shift_after(table: &mut Table, from: Duration, by: Duration) {
     }
 }
 
-/// Returns drafts that each halve one duration or point in time.
+/// Returns candidate scenarios that each halve one duration or scheduled time.
 pub(super) fn with_half_times(draft: &Draft) -> Vec<Draft> {
     let half = |value: &Value| {
         let time = value.as_str().and_then(|text| read_time(text).ok()).filter(|time| time.0 >= 20_000);
@@ -293,7 +296,7 @@ pub(super) fn with_half_times(draft: &Draft) -> Vec<Draft> {
     variations(&Value::Table(draft.0.clone()), false, &half).into_iter().filter_map(draft_of).collect()
 }
 
-/// Returns the draft, followed by `count` copies with different seeds.
+/// Returns the candidate scenario itself, followed by `count` copies with different seeds.
 pub(super) fn with_other_seeds(draft: Draft, count: usize) -> impl Iterator<Item = Draft> {
     let others = (1..=count).map({
         let draft = draft.clone();

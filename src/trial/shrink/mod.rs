@@ -3,7 +3,7 @@
 //! The search removes faults, clients, topics and settings, rounds times, and disables any randomness that the failure does not
 //! need.
 //!
-//! Invariant: a draft is kept only after it has been run and has failed in the same way as the original.
+//! Invariant: a candidate scenario is accepted only after it has been run and has failed in the same way as the original.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -37,14 +37,15 @@ use crate::time::Duration;
 
 /// The maximum number of passes over all edits. One successful edit can make another edit possible.
 const ROUNDS: usize = 5;
-/// The maximum number of pinned choices in the result. If more are needed, the result keeps its seed instead, because a long list
-/// explains nothing.
+/// The maximum number of pinned choices in the shrunk scenario. If the failure needs more pinned choices, the scenario stays random
+/// and keeps its seed, because a long list of choices would not help anyone understand the failure.
 const PINS_MAX: usize = 8;
-/// The number of alternative seeds to try for each edit. A fault that matters only by chance may be unnecessary with another seed.
+/// The number of alternative seeds to try for each edit. A fault that is needed with one seed may be unnecessary with another seed.
 const OTHER_SEEDS: usize = 12;
-/// The total number of events that the search may simulate, which takes about 30 seconds on two fast cores.
+/// The total number of events that the search may simulate. Simulating this many events takes about 30 seconds on two fast cores.
 const BUDGET: u64 = 40_000_000;
-/// The maximum number of simulator inputs per allowed event. A run that exceeds this ratio is only waiting and is abandoned.
+/// The maximum number of simulator inputs that a run may process for each event in its event limit. A run that processes more
+/// inputs is mostly idle and is abandoned.
 const TURNS_PER_EVENT: u64 = 50;
 
 /// The behavior that the shrunk scenario must still reproduce.
@@ -90,7 +91,7 @@ pub struct Shrunk {
 /// The reason why a scenario could not be shrunk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ShrinkError {
-    /// The run does not reproduce the goal. `shows` lists the checks that the run does violate.
+    /// The run does not show the behavior that [`Goal`] requires. `shows` lists the checks that the run does violate.
     NotShown { seed: u64, shows: Vec<&'static str> },
     /// Parts of the scenario cannot be expressed as text, so no scenario file can reproduce the run.
     NotInText,
@@ -167,7 +168,7 @@ pub fn shrink(
     Ok(search.finish(before))
 }
 
-/// The results of a run that are needed to evaluate a goal.
+/// The results of a run that are needed to evaluate a [`Goal`].
 struct Ran {
     checks: Vec<CheckResult>,
     events: u64,
@@ -202,7 +203,8 @@ fn run(scenario: &Scenario, seed: u64, goal: &Goal, limit: u64) -> Option<Ran> {
     is_within(&world).then(|| Ran { checks: checks.finish(), events: u64::from(world.next_step().0), stored_again, account })
 }
 
-/// Returns the kind of violation if the run reproduces the goal. Goals other than a violation use an empty string as their kind.
+/// Returns the kind of violation if the run shows the behavior that `goal` requires. If `goal` is not a check violation, the kind
+/// is an empty string.
 fn shown(ran: &Ran, goal: &Goal) -> Option<String> {
     match goal {
         Goal::Violated(name) => ran
@@ -246,7 +248,8 @@ impl Search<'_> {
             let former = self.best.clone();
             self.remove();
             if self.events > given / 4 {
-                // A failure that depends on chance can usually occur with fewer clients, but only with a different seed.
+                // A failure that depends on random choices can usually be reproduced with fewer clients, but only with a different
+                // seed.
                 self.other_seeds = OTHER_SEEDS / 4;
                 self.remove();
                 self.other_seeds = 0;
@@ -300,8 +303,8 @@ impl Search<'_> {
         self.sweep(&edits::with_simpler_values);
     }
 
-    /// Tries every edit of one kind in order. After an edit is kept, the sweep resumes at the same index in the new list of
-    /// candidates.
+    /// Tries every edit of one kind in order. After an edit is accepted, the candidate scenarios are regenerated and the search
+    /// resumes at the same index.
     fn sweep(&mut self, changes: &dyn Fn(&Draft) -> Vec<Draft>) {
         let mut done = 0;
         while !self.is_stopped {
@@ -333,15 +336,16 @@ impl Search<'_> {
         Size { events: self.events, faults: self.best.count("faults"), clients, runs: self.runs }
     }
 
-    /// Runs the candidates on all cores and returns the first candidate that fails in the same way within the event limit, together
-    /// with its index and event count.
+    /// Runs the candidate scenarios on all cores, and returns the first one that reproduces the failure within the event limit. The
+    /// result also includes that candidate's index and event count.
     fn first(&mut self, changed: &[Draft]) -> Option<(usize, Draft, u64)> {
         // A simpler scenario may have up to 5% more events.
         let twentieth = self.events / 20;
         let limit = if self.may_grow { self.events.saturating_add(twentieth) } else { self.events - twentieth };
         let (goal, test, witness, best) = (self.goal, self.test, &self.witness, &self.best);
         let is_first = self.events == u64::MAX;
-        // Returns the candidate's event count if it fails, and the number of events spent on running it.
+        // Runs one candidate scenario. Returns its event count if it reproduces the failure, along with the number of events that
+        // were simulated.
         let one = |index: u64| {
             let draft = usize::try_from(index).ok().and_then(|index| changed.get(index)).filter(|draft| is_first || *draft != best);
             let Some(scenario) = draft.and_then(Draft::read) else { return (None, 0) };
@@ -359,8 +363,8 @@ impl Search<'_> {
             results.insert(index, (events, cost));
             if events.is_some() || spent > BUDGET { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
-        // The number of later runs that were in progress depends on the machine. Ignore those runs so that the result is
-        // deterministic.
+        // Ignore the candidates after the first one that reproduced the failure. The number of those candidates that had already
+        // started depends on the machine, and the result must be deterministic.
         let mut found = None;
         for (index, (events, cost)) in results {
             self.runs += u64::from(cost > 0);

@@ -62,7 +62,8 @@ pub type Test<'a> = dyn Fn(&Scenario) -> Tested + Sync + 'a;
 /// Returns an error if the run passes the test or if the scenario cannot be expressed as text.
 pub fn shrink_by(scenario: &Scenario, seed: u64, events_max: u64, test: &Test<'_>) -> Result<Shrunk, ShrinkError> {
     let mut draft = Draft::of(scenario, seed).ok_or(ShrinkError::NotInText)?;
-    // A draft normally omits the services and the expectation, but a custom test depends on both, so restore them.
+    // Shrinking normally removes the services and the expected result from a scenario. Restore them, because a custom test depends
+    // on both.
     let given: Table = scenario.text.parse().map_err(|_| ShrinkError::NotInText)?;
     draft.0.extend(given.into_iter().filter(|(key, _)| key == "services" || key == "expect"));
     let given = test(&draft.read().ok_or(ShrinkError::NotInText)?);
