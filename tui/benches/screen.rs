@@ -52,7 +52,7 @@ fn main() {
     measure(model.compared_with(run));
 }
 
-/// Measures jumps, steps and frames at positions throughout a run.
+/// Measures the time needed to jump, step and draw a frame at positions throughout a run.
 fn measure(mut model: Model) {
     let keys = [
         ("next step", ScreenMessage::BeatForward),
@@ -105,7 +105,7 @@ fn print(what: &str, mut times: Vec<u128>, unit: u128, goal: &str) {
 }
 
 /// Runs the `storm` scenario with the given settings, extending its load and faults until the run has at least `events` events. The
-/// trace includes the final event, whose explanation examines every record.
+/// trace includes the final event, because explaining that event requires examining every record.
 fn storm(events: u32, settings: &[(&str, &str)]) -> Trace {
     // One minute of `storm` produces more than 40,000 events.
     let more = (events / 40_000) * 60;

@@ -77,7 +77,7 @@ mod tests {
         replace(&file, "new").expect("a replaced file");
         assert_eq!(fs::read_to_string(&file).expect("a readable file"), "new");
         assert!(replace(&folder, "text").is_err(), "a folder is not a file");
-        // Block the temporary file by creating a directory with its name.
+        // Prevent the temporary file from being created by making a directory with the same name.
         fs::create_dir(temporary(&file)).expect("the name is free");
         assert!(replace(&file, "newer").is_err());
         assert_eq!(fs::read_to_string(&file).expect("a readable file"), "new");

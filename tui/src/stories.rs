@@ -55,7 +55,7 @@ pub fn first_sentence(text: &str) -> &str {
 #[must_use]
 pub fn suggestion(name: &str) -> String {
     let names = || scenario::stories().chain(MUSEUM.iter().copied()).map(|(name, _)| name);
-    // A museum exhibit cannot be opened by its name without the prefix.
+    // Suggest a name without its prefix only if that short name can be opened, which is not the case for museum scenarios.
     let bare =
         || names().filter_map(|name| name.split_once('-')).map(|(_, bare)| bare).filter(|bare| scenario::embedded(bare).is_some());
     // A match on a whole word of a name is more reliable than a match on a few letters.

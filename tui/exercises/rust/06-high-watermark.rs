@@ -41,8 +41,8 @@ pub fn shown(reply: &Reply) -> String {
     reply.0.to_string()
 }
 
-/// Generates inputs with up to three followers. Each follower has not fetched yet, is behind or is caught up, and is either in sync
-/// or out of sync.
+/// Generates inputs with up to three followers. A follower can be behind, be caught up or have sent no fetch request yet. Each
+/// follower is also either in sync or out of sync.
 pub fn situations(seed: u64) -> Vec<Question> {
     let low = seed % 7 + 1;
     let high = low + seed / 7 % 5 + 1;

@@ -22,8 +22,8 @@ mod task;
 const BYTES_MAX: usize = 256 << 20;
 /// The time limit for one call. A correct answer takes microseconds.
 const TIME_MAX: Duration = Duration::from_secs(2);
-/// The memory growth, in bytes, that restarts the timer. A function that keeps allocating is left to hit the memory limit, because
-/// otherwise the machine's speed would decide which of the two limits is reported.
+/// The increase in memory use, in bytes, that resets the timeout of a call. A function that keeps allocating therefore always hits
+/// the memory limit. Otherwise, the machine's speed would decide whether it hits the memory limit or the time limit.
 const GROWTH: usize = 1 << 20;
 
 struct Counting;

@@ -1,4 +1,4 @@
-//! Measures the cost of the latency between regions: how long writes take, and which regions consumers fetch from.
+//! Measures the effect of inter-region latency: how long writes take, and which regions consumers fetch from.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ struct Reads<'s> {
 }
 
 impl<'s> DistanceCosts<'s> {
-    /// Measures the costs in `trace`. Returns `None` if there is no trace or the scenario has no regions.
+    /// Measures the write and read latencies in `trace`. Returns `None` if there is no trace or the scenario has no regions.
     pub(crate) fn of(geography: &'s Geography, trace: Option<&Trace>) -> Option<Self> {
         let trace = trace.filter(|_| !geography.regions.is_empty())?;
         let mut costs = Self { geography, names: trace.names(), writes: BTreeMap::new(), reads: BTreeMap::new() };
@@ -50,7 +50,7 @@ impl<'s> DistanceCosts<'s> {
                     open.insert((event.process, *send), event.at);
                     sent.insert(record.digest, event.at);
                 }
-                // With acks=0, the broker sends no response, so the distance does not delay the producer.
+                // With acks=0, the broker sends no response, so network latency does not delay the producer.
                 Fact::Client(ClientFact::SendAcknowledged { send, acks, by: Some(leader), .. }) => {
                     let Some(began) = open.remove(&(event.process, *send)) else { continue };
                     let key = (event.process, self.place(ProcessId::Broker(*leader)));
@@ -114,7 +114,7 @@ impl<'s> DistanceCosts<'s> {
         if rows.is_empty() { rows } else { format!("Median latencies{rows}") }
     }
 
-    /// Returns the regions and the costs as JSON. Other programs depend on the keys.
+    /// Returns the regions and the measured latencies as JSON. Other programs depend on the JSON keys.
     pub(crate) fn json(&self) -> Value {
         let regions = self.geography.regions.iter().map(|region| {
             let distances: BTreeMap<&String, u64> = region.distances.iter().map(|(other, distance)| (other, distance.0)).collect();

@@ -1,5 +1,5 @@
-//! `tribunal explain --doom` finds the point of no return of a failure. It continues the run from several points in time with
-//! different random choices, and counts the continuations that still fail.
+//! `tribunal explain --doom` finds the point after which a failure was inevitable. The command resumes the simulation from several
+//! points in time with different random choices, and counts how many of these reruns still fail.
 
 use tribunal::check::Checks;
 use tribunal::trace::line::line;
@@ -11,7 +11,7 @@ use super::source::RecordedRun;
 use super::{ExitVerdict, output};
 
 const FUTURES: u64 = 20;
-/// The width of the bar when every continuation fails.
+/// The width of a bar in the chart when every rerun fails.
 const BAR: u64 = 40;
 /// The maximum number of events printed for the point of no return.
 const EVENTS: usize = 6;
@@ -23,7 +23,7 @@ pub(super) fn print(recorded: &RecordedRun, name: &str) -> Result<ExitVerdict, P
     let mut checks = Checks::new(scenario.drawn(seed).promises());
     trace.events.iter().for_each(|event| checks.observe(event));
     let mut violated: Vec<_> = checks.finish().into_iter().filter(|check| check.status == Status::Violated).collect();
-    // Checks that fail the run come before checks that the run's settings do not guarantee.
+    // Sort the checks that affect the verdict before the checks that the run's settings do not guarantee.
     violated.sort_by_key(|check| !check.decides);
     let named = violated.iter().find(|check| name.is_empty() || check.name == name);
     let Some(check) = named.map(|check| check.name) else {

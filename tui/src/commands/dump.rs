@@ -108,13 +108,14 @@ impl ServerState {
     }
 }
 
-/// Runs the scenario until the end of the turn that contains `step`. Prints a note if the run diverges from the recorded run.
+/// Runs the scenario until the simulator has finished handling the input that produced `step`. Prints a note if the run diverges
+/// from the recorded run.
 fn world_at(recorded: &RecordedRun, seed: u64, step: Step) -> World {
     let mut world = World::new(&recorded.scenario, seed, &[], true);
     let mut difference = None;
     while world.next_step() <= step {
         let Some(mut turn) = world.begin() else { break };
-        // The simulator itself may emit events between two turns.
+        // The simulator may also emit its own events between two inputs to processes.
         if world.next_step() > step {
             break;
         }

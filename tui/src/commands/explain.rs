@@ -33,7 +33,7 @@ pub(crate) struct Explain {
     all: bool,
 }
 
-/// The shortest gap between two events that is printed. An event that follows such a gap was caused by a timeout.
+/// The minimum time between two events for the gap to be printed. An event that follows such a gap was caused by a timeout.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 
 /// The maximum number of events printed without `--all`. A longer chain usually consists of heartbeats.

@@ -7,7 +7,8 @@ Tribunal is a deterministic simulator of Apache Kafka. It runs brokers and clien
 crashes, network partitions, clock skew and disk faults, and checks which guarantees held.
 A run is determined by its scenario and its seed, so every failure can be replayed.";
 
-/// The heading of each task, with the name and summary of its commands. The full help of a command is the doc comment of its type.
+/// The sections of the help text, each with a heading and the names and summaries of its commands. A command's full help comes from
+/// the doc comment of its type.
 const TASKS: [(&str, &[(&str, &str)]); 6] = [
     (
         "Learn Kafka",

@@ -22,7 +22,7 @@ pub(crate) fn write(path: &Path, events: &[Event], promises: &Promises) -> Resul
     written.map_err(|error| Problem::new(format!("cannot write {}: {error}", path.display())))
 }
 
-/// Returns whether `path` names a history, based on its extension.
+/// Returns whether `path` is a Jepsen history file, based on its extension.
 pub(crate) fn is_history(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("edn"))
 }
@@ -117,7 +117,7 @@ fn of_judgement(path: &Path, judgement: &Judgement, error: Option<&HistoryError>
     let counts = &judgement.counts;
     json!({
         "history": path.display().to_string(),
-        // The value follows Jepsen's `:valid?`, which is `:unknown` if nothing was tested.
+        // The `valid` field mirrors Jepsen's `:valid?`, which is `:unknown` if nothing was tested.
         "valid": match judgement.validity {
             Validity::Valid => json!(true),
             Validity::Invalid => json!(false),

@@ -1,4 +1,4 @@
-//! The JSON objects that `run`, `explore` and `check` print. Other programs depend on their keys.
+//! The JSON objects that `run`, `explore` and `check` print. Other programs depend on the keys of these objects.
 
 use std::collections::BTreeMap;
 
@@ -145,7 +145,7 @@ pub(crate) fn of_checks(checks: &[CheckResult]) -> Value {
     rows.collect()
 }
 
-/// Returns the time for which the partitions of each group had no owner.
+/// Returns how long the partitions of each consumer group had no owner.
 fn of_idle_times(times: &[IdleTime]) -> Value {
     let rows = times.iter().map(|time| {
         json!({

@@ -67,7 +67,7 @@ impl Merge {
                 output::line(&format!("\n! {missing} of {} did not run: {}{more}", counted(count, "seed"), listed.join(", ")))?;
             }
         }
-        // Missing runs fail the command, because their seeds have not been tested.
+        // The command fails if any planned runs are missing, because their seeds have not been tested.
         Ok(if batch.failures.is_empty() && missing == 0 && batch.seeds > 0 { ExitVerdict::Met } else { ExitVerdict::NotMet })
     }
 }

@@ -31,7 +31,7 @@ use super::{ExitVerdict, output};
 const IDLE_MINUTES: u64 = 5;
 /// The path under which the book is served.
 const BOOK: &str = "book/";
-/// A script that keeps the server alive, so that a user can still run a chapter's scenarios after reading for a long time.
+/// A script that keeps the server alive, so that a user can still run a chapter's scenarios after a long time spent reading.
 const STAY: &str = "setInterval(() => fetch('/book/stay.js'), 60000);\n";
 const REQUEST_MAX: u64 = 2 << 20;
 /// The maximum number of tabs whose runs are kept in memory. An evicted tab has to reopen its run.
@@ -173,7 +173,7 @@ impl Tabs<'_> {
     }
 }
 
-/// Locks `mutex`, ignoring poisoning. A tab is removed when its page panics, so poisoned state is never reused.
+/// Locks `mutex`, ignoring poisoning. A browser tab is removed if its request handler panics, so poisoned state is never reused.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -201,8 +201,8 @@ fn work(server: &Server, site: &Site<'_>, tabs: &Tabs<'_>) -> io::Result<()> {
     }
 }
 
-/// Sends a response in a single write. With several writes, the operating system would delay the last one for 40 ms, until the
-/// browser had acknowledged the earlier ones.
+/// Sends a response in a single write. With several writes, the operating system would delay the last write for 40 ms, until the
+/// browser had acknowledged the earlier data.
 fn send(request: Request, answer: Answer) -> io::Result<()> {
     let mut bytes = Vec::new();
     let is_head = *request.method() == Method::Head;

@@ -102,7 +102,7 @@ impl Shrink {
             return Ok(Goal::Violated(name.clone()));
         }
         let outcome = Trial::of(scenario).keep_trace(false).run(seed);
-        // Fall back to an expected violation, because a museum exhibit is also worth shrinking.
+        // If no check fails the run, use a violation that the scenario expects, because museum scenarios are also worth shrinking.
         let violated = outcome.checks.iter().find(|check| check.decides && check.status == tribunal::Status::Violated);
         let first = trial::failures(scenario, &outcome.checks).next().or(violated);
         let first = first.ok_or_else(|| {

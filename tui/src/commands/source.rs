@@ -79,7 +79,8 @@ impl ScenarioOptions {
         format!("tribunal run {} --seed {seed:#x}{}", quoted(&self.scenario), self.changes.as_arguments(settings))
     }
 
-    /// Returns the command that repeats this run with `settings`. The command names the seed only if the user did.
+    /// Returns the command that repeats this run with `settings`. The command includes `--seed` only if the user passed that
+    /// option.
     pub(crate) fn command_as_typed(&self, settings: &[(String, String)]) -> String {
         match self.seed {
             Some(seed) => self.command(seed, settings),
@@ -219,8 +220,8 @@ pub(crate) fn find_with_seed(name: &str) -> Result<(Scenario, Option<u64>), Prob
     Ok((find(name)?, None))
 }
 
-/// Returns the options without the settings, faults and pinned choices from the command line, or `None` if there are none to
-/// remove.
+/// Returns a copy of the options with the command-line settings, faults and pinned choices removed. Returns `None` if there is
+/// nothing to remove.
 pub(crate) fn without_additions(options: &ScenarioOptions) -> Option<ScenarioOptions> {
     let Changes { settings, faults, choices, .. } = &options.changes;
     if settings.is_empty() && faults.is_empty() && choices.is_empty() {
@@ -321,7 +322,7 @@ pub(crate) fn step_of(trace: &Trace, text: &str) -> Result<Step, Problem> {
     find_step(trace, text, Event::is_beat).map_err(Problem::new)
 }
 
-/// Like [`step_of`], but a time selects the last event of any kind, because a disk also changes between key events.
+/// Like [`step_of`], but a time selects the last event of any kind, because a disk's contents can also change between key events.
 pub(crate) fn exact_step_of(trace: &Trace, text: &str) -> Result<Step, Problem> {
     find_step(trace, text, |_| true).map_err(Problem::new)
 }

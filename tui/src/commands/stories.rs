@@ -49,6 +49,7 @@ fn choose() -> Result<ExitVerdict, Problem> {
             Watch::of(&choice.name).execute()?;
         }
     }
-    // Print the first steps again, because they disappear when the picker closes and the user types them at the terminal.
+    // Print the getting-started commands again, because they disappear when the scenario picker closes and the user still needs to
+    // type them.
     output::print(DOOR)
 }

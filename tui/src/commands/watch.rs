@@ -176,8 +176,8 @@ impl Watch {
         }
         match at {
             Some(step) => model.move_to(step),
-            // The model is already positioned at the first step of the record's history or at the first difference between the
-            // runs.
+            // The model is already positioned at the first step of the followed record's history, or at the first difference
+            // between the two compared runs.
             None if model.followed.is_some() || model.fork.is_some() => {}
             // A snapshot shows the start of the run unless `--at` is given.
             None if self.snapshot.is_some() => {}
@@ -215,7 +215,8 @@ impl Watch {
     }
 }
 
-/// Returns the appearance of a printed frame, which by default does not depend on the terminal's capabilities.
+/// Returns the color and character settings for a printed frame. By default, these settings do not depend on the terminal's
+/// capabilities.
 pub(crate) fn printed_look(color: ColourChoice, ascii: bool) -> Look {
     let colours = match color {
         ColourChoice::Auto if variable("NO_COLOR").is_some_and(|value| !value.is_empty()) => Colours::Mono,

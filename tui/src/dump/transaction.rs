@@ -1,7 +1,7 @@
 //! Formats a `__transaction_state` record as JSON, in the same way as `kafka-dump-log.sh --transaction-log-decoder`.
 //!
-//! Kafka differs: Kafka also includes `clientTransactionVersion` in the records of the first transaction before the outcome of that
-//! transaction is decided.
+//! Kafka differs: Kafka also prints `clientTransactionVersion` in the records that are written before the first transaction is
+//! committed or aborted.
 
 use std::collections::BTreeMap;
 

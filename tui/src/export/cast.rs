@@ -1,6 +1,6 @@
 //! Exports part of a run as a terminal recording in the asciicast v2 format, which asciinema can play and a web page can embed.
 //!
-//! Invariant: the same run, range, size and look always produce the same bytes, and the last frame matches the output of
+//! Invariant: the same run, range, size and color settings always produce the same bytes, and the last frame matches the output of
 //! `watch --snapshot`.
 //!
 //! Source: <https://docs.asciinema.org/manual/asciicast/v2/>
@@ -87,8 +87,8 @@ struct CastRecorder {
 
 impl CastRecorder {
     fn new(size: Size, title: &str) -> io::Result<Self> {
-        // Force color output, because the look has already removed unwanted colors and `NO_COLOR` would otherwise remove all of
-        // them.
+        // Force color output, because the `Look` filter has already removed unwanted colors and `NO_COLOR` would otherwise remove
+        // the rest.
         crossterm::style::force_color_output(true);
         let sink = Sink::default();
         let viewport = Viewport::Fixed(Rect::from((Position::ORIGIN, size)));

@@ -37,7 +37,7 @@ pub fn perfetto(events: &[Event], names: &Names, from: Instant, to: Instant) -> 
     output.finish()
 }
 
-/// The activity that a slice represents. A process has at most one open slice per subject.
+/// The activity that a Perfetto slice represents. A process has at most one open slice per activity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Subject {
     /// The process is not running.
@@ -290,8 +290,8 @@ impl Output<'_> {
             self.rows.push(metadata("process_name", *process, 0, &json!({ "name": name })));
             self.rows.push(metadata("process_sort_index", *process, 0, &json!({ "sort_index": index })));
         }
-        // Write the metadata first and then everything else in time order. An arrow binds to the most recent slice on its track, so
-        // it must follow that slice, and its start must precede its end.
+        // Write the metadata first and then everything else in time order. Perfetto binds an arrow to the most recent slice on the
+        // track, so the arrow must be written after that slice. The start of an arrow must also be written before its end.
         self.rows.sort_by_key(|row| {
             let place = ["M", "X", "s", "f", "i"].iter().position(|phase| row["ph"] == *phase);
             (place != Some(0), row["ts"].as_u64(), place)

@@ -8,8 +8,8 @@ use ratatui_core::style::{Color, Modifier};
 
 const WIDTH: u32 = 9;
 const HEIGHT: u32 = 19;
-/// The font size. Characters in DejaVu Sans Mono and Menlo are 0.602 times as wide as the font size, which equals `WIDTH`. The grid
-/// therefore stays aligned even in viewers that ignore `textLength`.
+/// The font size. In DejaVu Sans Mono and Menlo, the character width is 0.602 times the font size, so at this size a character is
+/// `WIDTH` units wide. The grid therefore stays aligned even in viewers that ignore `textLength`.
 const FONT_SIZE: &str = "14.95";
 const MARGIN: u32 = 12;
 const GROUND: &str = "#10151b";

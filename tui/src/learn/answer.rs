@@ -11,8 +11,8 @@ use tribunal::scenario::{Scenario, ScenarioError};
 use super::exercise::Exercise;
 use super::shop;
 
-/// The maximum number of faults in an answer, which is more than any exercise needs. The limit exists because each fault reparses
-/// the scenario.
+/// The maximum number of faults in an answer, which is more than any exercise needs. The limit exists because the scenario is
+/// reparsed for each fault.
 const FAULTS_MAX: usize = 40;
 
 /// The maximum length of a `because` explanation, in characters. A teacher has to read one explanation per answer.
@@ -38,7 +38,7 @@ pub struct StudentAnswer {
     pub because: Option<String>,
     /// The source code of a Rust answer.
     pub code: String,
-    /// The complete scenario, if the answer is the student's shop file.
+    /// The complete scenario, if the answer is the student's `shop.toml`.
     pub scenario: Option<String>,
     /// The name of the answer file, for error messages.
     pub file: String,
@@ -261,7 +261,7 @@ fn settings(
             _ => return Err(source.mistake(&entry.span, format!("`{}` must be a string or a number", entry.key), "")),
         };
         settings.push((entry.key.to_owned(), value));
-        // Validate each setting together with the earlier ones, because some settings constrain each other.
+        // Validate each setting together with the preceding settings, because some settings constrain each other.
         story.with_settings(&settings).map_err(|mistake| source.moved(&entry.span, mistake))?;
     }
     Ok(settings)

@@ -20,10 +20,11 @@ const FILES: &[File] = include!(concat!(env!("OUT_DIR"), "/exercises.rs"));
 /// `COURSE` is the last course version that used it (see [`Receipt::course`](super::receipt::Receipt::course)).
 const EARLIER: &[File] = include!(concat!(env!("OUT_DIR"), "/earlier.rs"));
 
-/// The exercises that build the student's shop (see [`shop`]).
+/// The exercises in which the student builds an online shop (see [`shop`]).
 const SHOP: &[File] = include!(concat!(env!("OUT_DIR"), "/shop.rs"));
 
-/// Replaces the `@name@` placeholders in an exercise with the numbers for `salt`. Returns an error if the text is not valid TOML.
+/// Replaces the `@name@` placeholders in an exercise with the numbers that the student's `salt` selects. Returns an error if the
+/// text is not valid TOML.
 fn with_numbers(text: &'static str, salt: Option<&str>) -> Result<Cow<'static, str>, toml::de::Error> {
     if !text.contains("\nnumbers = ") {
         return Ok(text.into());
@@ -51,7 +52,7 @@ pub struct Exercise {
     pub title: String,
     /// The estimated time in minutes for a student who has read the chapter.
     pub minutes: u32,
-    /// The salt that selected the exercise's numbers.
+    /// The per-student salt that selected the numbers in this exercise.
     #[serde(skip)]
     salt: Option<String>,
     /// The name of the built-in scenario that the answer modifies.
@@ -67,13 +68,13 @@ pub struct Exercise {
     pub may: AllowedChanges,
     /// The function to write, if this is a Rust exercise.
     pub rust: Option<RustTask>,
-    /// The shop-specific fields, if this is a shop exercise.
+    /// The additional fields of an exercise that belongs to the shop project.
     pub shop: Option<ShopPiece>,
     /// The initial contents of the student's file. If the exercise replaces a Kafka function, both the starter and the solution are
     /// generated from the library's source.
     #[serde(default)]
     pub starter: String,
-    /// Substrings that the grader's output must contain for the starter. Only tests use this field.
+    /// Substrings that the grader's output must contain when it grades the unmodified starter file. Only tests use this field.
     pub starter_fails: Vec<String>,
     /// Other answers that must fail, such as setting every value to its maximum.
     #[serde(default)]
@@ -119,12 +120,12 @@ pub struct AllowedChanges {
     pub seed: bool,
     /// The fault kinds that an answer can use, such as `crash`.
     pub faults: Vec<String>,
-    /// The key, such as `lost`, under which an answer reports a number from the run. A goal's `says` field defines the expected
-    /// number.
+    /// The TOML key, such as `lost`, under which the student enters a number observed in the run. A goal's `says` field defines the
+    /// expected number.
     pub say: Option<String>,
 }
 
-/// A condition that must hold for one run, or for the run of every seed in a range.
+/// A condition that must hold either for a single run or for every seed in a range.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Goal {
@@ -133,8 +134,8 @@ pub struct Goal {
     pub why: String,
     /// A scenario to use instead of the exercise's scenario.
     pub story: Option<String>,
-    /// The number of seeds for which the goal must hold. If this is 0, the grader uses the answer's seed, or else the scenario's
-    /// seed and a few others.
+    /// The number of seeds for which the goal must hold. If this is 0, the grader uses the seed in the answer. If the answer has no
+    /// seed, the grader uses the scenario's seed and a few other seeds.
     #[serde(default)]
     pub seeds: u64,
     /// Whether the goal's numbers are valid only for the scenario's own seed.
@@ -146,8 +147,8 @@ pub struct Goal {
     /// Faults that are injected in addition to the answer's faults, in the format of `--fault`.
     #[serde(default)]
     pub faults: Vec<String>,
-    /// Variants of the fault with different timing. The goal must also hold when each variant replaces `faults`, so that an answer
-    /// cannot pass by coincidence.
+    /// Variants of the fault with different timing. The goal must also hold with each variant in place of `faults`, so that an
+    /// answer cannot pass by coincidence.
     #[serde(default)]
     pub moments: Vec<String>,
     /// Checks that must pass, even if the settings do not guarantee them.
@@ -161,9 +162,10 @@ pub struct Goal {
     pub counts: BTreeMap<String, String>,
     #[serde(default)]
     pub values: Vec<ExpectedValue>,
-    /// The value that the answer must report, written as a query from a scenario's guide, such as `lost records of orders-0`.
+    /// The value that the answer must report. The value is written in the query syntax of a scenario's guide, as in
+    /// `lost records of orders-0`.
     pub says: Option<String>,
-    /// Keys whose records must be processed in the order in which they were written.
+    /// The record keys whose records must be processed in the order in which they were written.
     #[serde(default)]
     pub keys_in_order: Vec<String>,
     /// The maximum time, in milliseconds, that a producer can have pending records without receiving an acknowledgment.
@@ -172,10 +174,11 @@ pub struct Goal {
     pub reads_wait_ms: Option<u64>,
     /// The maximum number of faults in the answer. A goal with this field has no other conditions and needs no run.
     pub faults_at_most: Option<usize>,
-    /// Requires the answer to be minimal: reducing every numeric setting by this amount must fail another goal. A goal with this
-    /// field has no other conditions.
+    /// Requires the answer to be minimal. If every numeric setting is reduced by this amount, at least one other goal must fail. A
+    /// goal with this field has no other conditions.
     pub smallest_by: Option<u64>,
-    /// Conditions on the outcomes of a shop's orders, such as `lost = "= 0"` (see [`Orders`](super::shop::Orders)).
+    /// Conditions on the outcomes of the customer orders in the shop project, such as `lost = "= 0"` (see
+    /// [`Orders`](super::shop::Orders)).
     #[serde(default)]
     pub orders: BTreeMap<String, String>,
     /// TOML to append to the scenario or the shop file, such as a `[chaos]` table.

@@ -50,7 +50,8 @@ pub struct Judged {
     pub text: String,
     /// The failure, or `None` if the goal passed.
     pub miss: Option<Miss>,
-    /// The run that met the goal, if the task was to make something happen. The student can then watch that run.
+    /// The run that met the goal, if the exercise asks the student to provoke a particular outcome. The student can then watch that
+    /// run.
     pub reached_by: Option<RunSpec>,
 }
 
@@ -91,7 +92,7 @@ pub struct RunSpec {
     pub faults: Vec<String>,
     /// The step at which to open the run.
     pub at: Option<Step>,
-    /// The complete scenario text, if the scenario is the student's shop instead of a built-in scenario.
+    /// The complete scenario text, if the scenario is the student's `shop.toml` instead of a built-in scenario.
     pub scenario: Option<String>,
     /// The recorded events of a run that depends on the student's code or shop file. If this is set, `story` is the name of the
     /// trace file.
@@ -122,8 +123,8 @@ impl Report {
         if self.is_passed() {
             return self.goals.iter().find_map(|goal| goal.reached_by.as_ref());
         }
-        // A mismatch with the built-in function is detected without a run, so use the next failure, which shows the effect on a
-        // cluster.
+        // A mismatch with the built-in function is detected without a simulation run. In that case, use the next failure, which
+        // shows how the mismatch affects a cluster.
         self.misses().find_map(|(_, miss)| miss.run.as_ref())
     }
 
@@ -188,12 +189,12 @@ pub fn grade(exercise: &Exercise, answer: &StudentAnswer, first_seed: u64) -> Re
     Ok(Report { goals: exercise.goals.iter().map(judged).collect::<Result<_, ScenarioError>>()?, ..Report::default() })
 }
 
-/// Checks that the answer is minimal, meaning that a lower answer fails at least one other goal. The lower answer is actually run,
-/// so the exercise does not need to store the correct number.
+/// Checks that the answer is minimal, meaning that lower setting values fail at least one other goal. The grader actually runs the
+/// scenario with the lower values, so the exercise does not need to store the correct number.
 fn judge_smallest(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, by: u64, first_seed: u64) -> Judged {
     let lower = answer.lowered(by);
     let others = exercise.goals.iter().filter(|other| other.smallest_by.is_none());
-    // Settings that Kafka rejects count as a failed goal.
+    // If Kafka would reject the lower settings, they count as failing a goal.
     let mut reached =
         others.map(|other| judge_moments(exercise, other, &lower, first_seed).is_ok_and(|judged| judged.miss.is_none()));
     let miss = (lower != *answer && reached.all(|is_reached| is_reached)).then(|| {
@@ -204,8 +205,8 @@ fn judge_smallest(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, by: 
     Judged { text: goal.text.clone(), miss, reached_by: None }
 }
 
-/// Checks that the number in the answer equals the result of the query `ask` in a run with the answer's settings. A failure does
-/// not reveal the correct number.
+/// Checks that the number in the answer equals the result of the query `ask` in a run with the answer's settings. The failure
+/// message does not reveal the correct number.
 fn judge_said(
     exercise: &Exercise,
     goal: &Goal,
@@ -275,12 +276,12 @@ pub(super) fn judge(
     let mut outcome = hold(&scenario, run.seed, true);
     let is_of_one_run = goal.seeds > 0 || goal.is_of_one_run || answer.seed.is_some() || functions.is_some();
     if !is_of_one_run && found(goal, &scenario, &outcome).is_none() {
-        // Most lessons make no random choices, so that their guides match the run. Enable randomness to get different runs from
-        // other seeds.
+        // Most lessons disable randomness so that the run always matches the lesson's guide. Enable randomness here, so that other
+        // seeds produce different runs.
         let others = RunSpec { is_lucky: scenario.luck == Luck::None, ..run.clone() };
         let lucky = self::scenario(goal, &others)?;
-        // Use the same seeds for every student, because a limit that suits these seeds' latencies may not suit the latencies for
-        // every salt.
+        // Use the same seeds for every student. Each seed produces different latencies, so a limit that works for these seeds might
+        // not work for a student's personal seeds.
         let seeds = FIRST_SEED..FIRST_SEED + OTHER_SEEDS;
         if let Some(seed) = lowest(seeds, |seed| is_missed(&lucky, seed)) {
             (run, scenario) = (RunSpec { seed, ..others }, lucky);
@@ -292,7 +293,7 @@ pub(super) fn judge(
         return Ok(judged(None, (exercise.may.set.is_empty() && exercise.shop.is_none()).then_some(run)));
     };
     let steps = found.steps(&scenario, &outcome, trace);
-    // Open the run at the start of a wait, where the student can see what the client is waiting for.
+    // If a client waited too long, open the run at the start of the wait, where the student can see what the client is waiting for.
     let is_wait = matches!(found.where_from, EvidenceSource::Wait(..));
     run.at = if is_wait { steps.first() } else { steps.last() }.copied();
     // In a Rust exercise, the faults come from the scenario and not from the student.
@@ -313,8 +314,8 @@ pub(super) fn judge(
     Ok(judged(Some(miss), None))
 }
 
-/// Prepares a failing run for the terminal UI. The run's events are recorded if no command can reproduce it. This applies to the
-/// student's shop and, when `is_own` is set, to a run that uses the student's function or a goal's additional TOML.
+/// Prepares a failing run for the terminal UI. The run's events are recorded if no command can reproduce the run. That is the case
+/// for the student's `shop.toml` and, when `is_own` is set, for a run that uses the student's function or a goal's additional TOML.
 pub(super) fn recorded(exercise: &Exercise, run: RunSpec, is_own: bool, outcome: &Outcome) -> RunSpec {
     let Some(trace) = outcome.trace.as_ref().filter(|_| is_own || run.scenario.is_some()) else { return run };
     let story = format!("{}.trace", exercise.id);
@@ -340,7 +341,7 @@ pub(super) fn run_of(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer) -
         story: goal.story.as_ref().unwrap_or(&exercise.story).clone(),
         seed: 0,
         is_lucky: false,
-        // If a key appears more than once, the last value wins.
+        // If a setting appears more than once, the last value wins.
         settings: answer.settings.iter().cloned().chain(own).collect(),
         faults: answer.faults.iter().chain(&goal.faults).cloned().collect(),
         at: None,
@@ -369,7 +370,7 @@ pub(super) fn scenario(goal: &Goal, run: &RunSpec) -> Result<Scenario, ScenarioE
     }
     let is_ours = |text: &str| (0..goal.values.len()).any(|index| text == marker(index));
     scenario.guide.retain(|moment| is_ours(&moment.text));
-    // The checks that the goal names are evaluated even if the settings do not guarantee them.
+    // The checks that are listed in the goal are evaluated even if the settings do not guarantee them.
     let expect = Expectation { violated: goal.violated.clone(), holds: goal.holds.clone(), ..Expectation::default() };
     scenario.rules = vec![RuleBlock { name: goal.text.clone(), set: scenario.settings.clone(), expect: expect.clone() }];
     scenario.expect = expect;
@@ -428,8 +429,8 @@ pub(super) fn found<'a>(goal: &'a Goal, scenario: &Scenario, outcome: &Outcome) 
             return Some(FoundFault { text: check.detail.clone(), rule: Some(name), where_from: EvidenceSource::Check(name) });
         }
     }
-    // A check that was never exercised does not count as passed. For example, acks=0 loses no acknowledged record only because no
-    // record is acknowledged.
+    // A check that was never exercised does not count as passed. For example, with acks=0 no acknowledged record can be lost, but
+    // only because no record is ever acknowledged.
     if let Some(name) = goal.holds.iter().find(untested) {
         let detail = outcome.check(name).map_or("", |check| &check.detail);
         let text = format!("this run never exercised the check ({detail})");

@@ -70,7 +70,7 @@ impl CourseProgress {
         self.value("passed", id).is_some() && !self.is_missed(id)
     }
 
-    /// Returns whether an answer that once passed has since been changed and failed its most recent grading.
+    /// Returns whether an answer passed earlier but was then changed and failed its most recent grading.
     #[must_use]
     pub fn is_missed(&self, id: &str) -> bool {
         self.value("missed", id).is_some()

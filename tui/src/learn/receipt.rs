@@ -13,18 +13,19 @@ use super::exercise::Exercise;
 use super::folder;
 use super::progress::CourseProgress;
 
-/// The file name suffix of a receipt.
+/// The file name suffix of a submission file.
 pub const ENDING: &str = ".receipt.toml";
 
-/// The course version. Increment it when an exercise's requirements change, and keep the old exercise in `exercises/earlier`. A
-/// receipt appends the course version to the program version, because the program version alone does not identify the course.
+/// The course version. Increment this number when an exercise's requirements change, and keep the old exercise in
+/// `exercises/earlier`. A submission file stores both the program version and the course version, because the program version alone
+/// does not identify the course.
 const COURSE: u32 = 3;
 const COURSE_SIGN: &str = "+course.";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Receipt {
-    /// The version of the program that wrote the receipt.
+    /// The version of the program that wrote the submission file.
     pub version: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub salt: Option<String>,
@@ -40,50 +41,51 @@ pub fn is_name(name: &str) -> bool {
 }
 
 impl Receipt {
-    /// Creates a receipt for these answers with the current version.
+    /// Creates a [`Receipt`] that contains these answers and the current version.
     #[must_use]
     pub fn with(salt: Option<String>, answers: BTreeMap<String, String>) -> Self {
         Self { version: format!("{PROGRAM}{COURSE_SIGN}{COURSE}"), salt, answers }
     }
 
-    /// Creates a receipt from all readable answers in a directory.
+    /// Creates a [`Receipt`] from all readable answers in a directory.
     #[must_use]
     pub fn of(folder: &Path, exercises: &[Exercise], progress: &CourseProgress) -> Self {
         let answer = |exercise: &Exercise| Some((exercise.id.to_owned(), folder::read(&folder.join(exercise.file())).ok()?));
-        // All shop exercises share one file, so the file's existence does not show which of them the student has started.
+        // All exercises of the shop project share one file, so the file's existence does not show which exercises the student has
+        // started.
         let is_answered = |exercise: &&Exercise| exercise.shop.is_none() || progress.is_passed(exercise.id);
         let answers = exercises.iter().filter(is_answered).filter_map(answer).collect();
         Self::with(progress.salt().map(str::to_owned), answers)
     }
 
-    /// Returns the course version that the answers belong to. Receipts from the first course have no course version, so the default
-    /// is 1.
+    /// Returns the course version that the answers belong to. Submission files from the first version of the course do not store a
+    /// course version, so the default is 1.
     #[must_use]
     pub fn course(&self) -> u32 {
         self.version.split_once(COURSE_SIGN).and_then(|(_, course)| course.parse().ok()).unwrap_or(1)
     }
 
-    /// Returns the contents of the receipt file.
+    /// Returns the contents of the submission file.
     #[must_use]
     pub fn text(&self) -> String {
         let values = toml::to_string(self).expect("a map of strings should always serialize");
         format!("# Answers for `tribunal learn`. To grade them, run: tribunal learn grade DIRECTORY\n{values}")
     }
 
-    /// Reads a receipt. Returns an error message if the file is not a valid receipt.
+    /// Reads a submission file. Returns an error message if the file is invalid.
     pub fn read(path: &Path) -> Result<Self, String> {
         let text = folder::read(path).map_err(|error| error.to_string())?;
         toml::from_str(&text).map_err(|error| format!("{} is not a receipt: {}", path.display(), error.message()))
     }
 }
 
-/// The receipts found in a directory. The search accepts the names and layouts that browsers, email clients and learning management
-/// systems produce, such as `ben.receipt (1).toml`, `carla.receipt.toml.txt` or one directory per student.
+/// The submission files found in a directory. The search accepts the names and layouts that browsers, email clients and learning
+/// management systems produce. Examples are `ben.receipt (1).toml`, `carla.receipt.toml.txt` and one directory per student.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Receipts {
-    /// The student name and path of each receipt, sorted by name.
+    /// The student name and path of each submission file, sorted by name.
     pub found: Vec<(String, PathBuf)>,
-    /// The files that are not receipts.
+    /// The files that are not student submissions.
     pub left_out: Vec<PathBuf>,
 }
 
@@ -93,7 +95,8 @@ const DEPTH_MAX: usize = 4;
 const FILES_MAX: usize = 10_000;
 
 impl Receipts {
-    /// Finds the receipts in a directory. Returns an error if the directory cannot be read or contains more than 10,000 files.
+    /// Finds the submission files in a directory. Returns an error if the directory cannot be read or contains more than 10,000
+    /// files.
     pub fn find(folder: &Path) -> io::Result<Self> {
         let (mut receipts, mut count) = (Self::default(), 0);
         receipts.look_into(folder, 0, &mut count)?;
@@ -102,7 +105,7 @@ impl Receipts {
         receipts.found.iter().for_each(|(_, path)| *names.entry(named(path)).or_default() += 1);
         for (name, path) in &mut receipts.found {
             *name = named(path);
-            // If each student has a separate directory, the receipts may all have the same file name.
+            // If each student has a separate directory, the submission files may all have the same name.
             if names.get(name).is_some_and(|count| *count > 1) {
                 let below = path.strip_prefix(folder).unwrap_or(path).with_extension("");
                 *name = below.to_string_lossy().into_owned();
@@ -142,7 +145,8 @@ impl Receipts {
     }
 }
 
-/// Extracts the student's name from a receipt's file name, preserving case. For example, `Ben.receipt (1).toml` gives `Ben`.
+/// Extracts the student's name from the name of a submission file, preserving case. For example, `Ben.receipt (1).toml` gives
+/// `Ben`.
 fn student_of(path: &Path) -> Option<String> {
     let name = path.file_name()?.to_string_lossy().into_owned();
     let end = name.to_lowercase().find(".receipt").or_else(|| name.find('.')).unwrap_or(name.len());

@@ -59,11 +59,12 @@ pub(super) fn of_disorder(trace: &Trace, key: &str) -> Option<Vec<Step>> {
     None
 }
 
-/// The maximum number of increments for which steps are reported. If a counter increases more often, no single step is significant.
+/// The maximum number of counter increments for which steps are reported. If a counter increases more often, no single step is
+/// significant.
 const RISES_MAX: usize = 50;
 
-/// Returns the steps to show when an expected event did not occur: the last faults or, if there were none, the last poll that
-/// returned records.
+/// Returns the steps to show when an expected event did not occur. These steps are the last faults or, if no fault was injected,
+/// the last poll that returned records.
 pub(super) fn of_nothing(trace: &Trace) -> Vec<Step> {
     let last = |is_meant: fn(&Fact) -> bool, count: usize| {
         let mut steps: Vec<_> =

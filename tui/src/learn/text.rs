@@ -26,7 +26,7 @@ pub fn paragraphs(text: &str, first: &str, next: &str) -> String {
     broken
 }
 
-/// Returns the initial contents of the student's file: the task as a comment, followed by the starter.
+/// Returns the initial contents of the student's file: the task as a comment, followed by the starter code.
 #[must_use]
 pub fn starter(exercise: &Exercise) -> String {
     if exercise.shop.is_some() {
@@ -121,8 +121,8 @@ pub fn report(exercise: &Exercise, report: &Report) -> String {
         text += &report.run().map_or_else(String::new, |run| format!("\nTo watch the run:\n  {}\n", run.command()));
         return text;
     }
-    // One failure is enough to work on. For a Rust function, also show the second failure, which demonstrates how the wrong result
-    // affects a cluster.
+    // Show only the first failure, so that the student can focus on it. For a Rust function, also show the second failure, which
+    // demonstrates how the wrong result affects a cluster.
     let is_function = exercise.rust.as_ref().is_some_and(|task| task.source.is_some());
     let most = if is_function { 2 } else { 1 };
     let mut misses: Vec<_> = report.misses().take(most).collect();

@@ -1,4 +1,4 @@
-//! The course on the web page, including tasks, grading, hints and the receipt. The student's answers stay in the browser.
+//! The course on the web page, including tasks, grading, hints and the submission file. The student's answers stay in the browser.
 //!
 //! The Rust exercises are omitted, because the web page has no compiler.
 
@@ -154,7 +154,7 @@ fn listed(exercise: &Exercise) -> ListedExercise {
 }
 
 fn task(exercise: &Exercise, given: Option<String>) -> ExerciseTask {
-    // If the student already has a shop file, add the parts that it still lacks.
+    // If the student already has a `shop.toml`, add the sections that it still lacks.
     let grown = |text: String| exercise.shop.as_ref().and_then(|piece| shop::grown(&text, piece)).unwrap_or(text);
     ExerciseTask {
         id: exercise.id,

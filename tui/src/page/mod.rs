@@ -56,7 +56,7 @@ pub enum PageRequest {
     Open { link: String },
     /// Runs a scenario that the user has written, using the seed and settings of the previous run.
     Run { text: String },
-    /// Fetches the text of the current scenario for editing, or the text of the tour if no run is open.
+    /// Fetches the text of the current scenario for editing, or the text of the introductory tour scenario if no run is open.
     Text,
     /// Fetches the scenario file that the current command needs.
     File,
@@ -132,7 +132,7 @@ pub struct Button {
     pub name: String,
     /// The text on the button.
     pub text: String,
-    /// A short label for the key's action. The label is empty if the key is self-explanatory, such as an arrow.
+    /// A short label for the keyboard shortcut's action. The label is empty for a self-explanatory key, such as an arrow key.
     pub word: String,
     pub help: String,
 }
@@ -271,7 +271,7 @@ impl Page {
             }
             PageRequest::Button { name } => self.update(|model| {
                 let button = buttons(model).into_iter().find(|(binding, _)| binding.name == name);
-                // The button for a question's choice is named after the choice's letter.
+                // The button for a multiple-choice answer is named after that answer's letter.
                 let letter = || keys::message(pressed(&name, false)?, &model.overlay);
                 button.map(|(binding, _)| (binding.action)()).or_else(letter)
             }),
@@ -395,7 +395,7 @@ impl Page {
             link = link.with("moment", (index + 1).to_string());
         }
         let Some((name, text)) = self.file(model) else { return (link.to_string(), None) };
-        // A longer text cannot fit in a link, so avoid compressing it at every step.
+        // A longer scenario cannot fit in a link even when compressed, so avoid compressing it at every step.
         if text.len() <= 10 * LINK_MAX {
             let whole = link.clone().with("toml", packed(text)).to_string();
             if whole.len() <= LINK_MAX {
@@ -421,7 +421,7 @@ fn prompt_of(overlay: &ScreenOverlay) -> &'static str {
 /// move the focus.
 const MISSED: [(&str, &str); 3] = [("Tab", "pane"), ("z", "zoom"), ("S", "save")];
 
-/// Returns all keys that are currently offered, each with its label.
+/// Returns all keyboard shortcuts that are currently available, each with its label.
 fn buttons(model: &Model) -> Vec<(&'static Binding, &'static str)> {
     let offered = offers(model);
     let mut buttons: Vec<_> =
@@ -467,7 +467,7 @@ fn listed(choice: Choice) -> ListedStory {
     ListedStory { producers, brokers: scenario.cluster.brokers, consumers, faults: faults.into_iter().collect(), ..listed }
 }
 
-/// Converts a browser's key name to a key. Returns `None` if the key is not supported.
+/// Converts a browser's key name to a [`PressedKey`]. Returns `None` if the key is not supported.
 fn pressed(name: &str, shift: bool) -> Option<PressedKey> {
     let mut letters = name.chars();
     if let (Some(letter), None) = (letters.next(), letters.next()) {

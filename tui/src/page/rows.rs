@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::screen::theme;
 
-/// A run of text in one style.
+/// A span of text in one style.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RowPiece {
     pub text: String,

@@ -16,8 +16,8 @@ use crate::screen::record::{TooLong, record as record_run};
 use crate::screen::{Model, Recording, ViewKind};
 use crate::stories::suggestion;
 
-/// The maximum number of events in a run. An event takes about 400 bytes including all indexes, the web page has at most 2 GiB, and
-/// a modified run is kept in memory alongside the original.
+/// The maximum number of events in a run. Each event takes about 400 bytes, including all indexes. The web page has at most 2 GiB
+/// of memory, which must hold both a modified run and the original run.
 pub(super) const EVENTS_MAX: u64 = 500_000;
 
 /// The link options that determine the run. The other options select a frame of that run.
@@ -105,8 +105,8 @@ fn record(scenario: Scenario, seed: Option<u64>) -> Result<Recording, PageError>
 
 /// Moves to the frame that a link selects.
 fn show(model: &mut Model, link: &FrameLink) -> Result<(), PageError> {
-    // Compute the opening position even if the link selects another step, because the UI needs to know that position. A comparison
-    // of two runs is already at its opening position, which is the first difference.
+    // Compute the default start position even if the link selects another step, because the UI needs to know that position. A
+    // comparison of two runs is already at its default start position, which is the first difference.
     if model.fork.is_none() {
         model.move_to_opening();
     }

@@ -154,7 +154,7 @@ fn an_exercise_is_graded_on_the_page_and_its_run_opens() {
         };
         let question = CourseRequest::Grade { id: id.to_owned(), text: task.text, name: String::new() };
         let CourseReply::Graded(graded) = about(&mut page, question) else { panic!("it is a grade") };
-        // The link must open both for a scenario with the student's settings and for the student's own shop.
+        // The link must work both for a built-in scenario with the student's settings and for the student's own `shop.toml`.
         let link = graded.link.clone().expect("a run shows it");
         assert!(ask(&mut page, PageRequest::Open { link }).shown.is_some(), "{id}");
         graded

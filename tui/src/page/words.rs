@@ -53,7 +53,7 @@ pub fn narration(model: &Model) -> String {
     sentences.join(" ")
 }
 
-/// Returns the text of the current guide stop with its question, or the answer to that question.
+/// Returns the text and the question that the lesson's guide currently shows, or the answer to that question.
 fn guide(model: &Model) -> Vec<String> {
     let Some(moment) = model.moment() else { return Vec::new() };
     let result = model.guide.index.and_then(|index| model.guide.results.get(&index));

@@ -76,7 +76,8 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     pane.heading(0, "Futures", "");
     for (((from, end), recording), name) in sides.into_iter().zip(recordings).zip(&fork.names) {
         let style = if recording.result.is_good() { theme::text().fg(theme::GOOD) } else { theme::fault() };
-        // Keep the most informative part of the name: a setting ends with its value, and a fault starts with its action.
+        // Keep the most informative part of the name, which is the end for a setting (its value) and the start for a fault (its
+        // action).
         let cut = if name.contains('=') { short_name } else { shortened };
         pane.put(from, 0, &format!(" {} ", cut(name, end - from - 2)), style);
     }
@@ -100,7 +101,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     rows(model, fork, sides, &mut pane.part(0, top, pane.width(), pane.height() - top));
 }
 
-/// Draws the losses, duplicates and waits of a run. Returns the number of rows used.
+/// Draws a summary of a run's lost records, duplicates and client wait times. Returns the number of rows used.
 fn result(result: &RunResult, pane: &mut Pane<'_>) -> i32 {
     let (mark, style) = if result.is_good() { ('✓', theme::text().fg(theme::GOOD)) } else { ('✗', theme::fault()) };
     pane.glyph(0, 0, mark, style);

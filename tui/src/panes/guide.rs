@@ -1,5 +1,5 @@
-//! Draws the guide pane. The pane shows the text of a guide stop, a question with its choices, or an answer with the steps that
-//! support it. The guide replaces the explanation pane while the cursor is at a stop.
+//! Draws the guide pane. At each stop of a lesson's guide, this pane replaces the explanation pane. The guide pane shows the stop's
+//! text, a question with its choices, or an answer with the steps that support it.
 
 use ratatui_core::style::Style;
 use tribunal::guide::{Moment, Question, Reply};

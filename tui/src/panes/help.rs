@@ -56,7 +56,8 @@ pub fn footer(model: &Model, pane: &mut Pane<'_>) {
     for offer in fitting(offers(model), usize::try_from(pane.width() - 2).unwrap_or(0)) {
         let begin = x;
         x = pane.put(x, 0, offer.keys, theme::leader().bg(bar));
-        // Each symbol in a key pair is a separate click target, and the label belongs to the last key.
+        // In a pair of keyboard shortcuts, each symbol is a separate click target, and a click on the label triggers the last
+        // shortcut.
         let keys = i32::try_from(offer.bindings.len()).unwrap_or(1).max(1);
         for (index, binding) in (0..).zip(&offer.bindings) {
             let from = if keys == 1 { begin } else { x - (keys - index) * (x - begin) / keys };
@@ -137,7 +138,7 @@ fn what_if(menu: &Menu, model: &Model, area: Screen<'_>, buffer: &mut Buffer) {
     }
 }
 
-/// Draws the setting prompt with either the matching keys or an error message.
+/// Draws the prompt for a setting, with either the matching configuration keys or an error message.
 fn setting(prompt: &SettingPrompt, area: Screen<'_>, buffer: &mut Buffer) {
     let mut pane = frame(area, buffer, 78, 7, "Rerun from the start with KEY=VALUE");
     let most = pane.width() - 5;
@@ -178,7 +179,7 @@ fn page(area: Screen<'_>, buffer: &mut Buffer, title: &str, rows: &[(&str, &str)
 fn frame<'a>((area, targets): Screen<'a>, buffer: &'a mut Buffer, columns: u16, rows: usize, title: &str) -> Pane<'a> {
     let (columns, rows) = (columns.min(area.width), u16::try_from(rows).unwrap_or(0).saturating_add(2).min(area.height));
     let middle = Rect::new(area.x + (area.width - columns) / 2, area.y + (area.height - rows) / 2, columns, rows);
-    // The overlay is modal, so it blocks clicks everywhere except on the keys in the last row.
+    // The overlay is modal, so it blocks clicks everywhere except on the keyboard shortcuts in the last row.
     let above = i32::from(area.height) - 1;
     Pane::new(buffer, area).with_targets(targets).target(0, 0, i32::from(area.width), above, ClickTarget::Covered);
     let mut pane = Pane::new(buffer, middle).with_targets(targets);

@@ -31,7 +31,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
         let remedies = &model.recording.remedies;
         let is_meant = remedies.at.is_none_or(|at| at == model.cursor());
         if let Some(remedy) = remedies.all.first().filter(|_| is_meant && rows > 1) {
-            // Show the keyboard shortcut before the reason, because the end of the text may be truncated.
+            // Show the keyboard shortcut before the reason for the fix, because the end of the text may be truncated.
             let words = format!("Fix: set {} (press f to try it): {}", remedy.settings.join(" and "), remedy.reason);
             let taken = pane.prose(2, y, (rows - 1).min(2), &words, theme::leader());
             (y, rows) = (y + taken, rows - taken);

@@ -21,7 +21,7 @@ pub enum ClickTarget {
     Server(usize),
     /// Activates an entry of the open menu.
     Entry(usize),
-    /// Performs the action of a key.
+    /// Performs the action of a keyboard shortcut.
     Key(ScreenMessage),
     /// Ignores the click, because an overlay covers this area.
     Covered,

@@ -48,7 +48,7 @@ pub fn draw(model: &Model, has_command: bool, pane: &mut Pane<'_>) {
     let end = end(model);
     let here = column(model.now(), end, cells);
     match &model.other {
-        // Both runs share one time axis, with the original run on top. This leaves no row for labels.
+        // Both runs share one time axis, with the original run on top. The two bars leave no row for labels.
         Some(other) => {
             bar(other, end, pane, 1);
             bar(model, end, pane, 2);

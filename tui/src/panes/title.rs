@@ -8,8 +8,8 @@ use crate::screen::{Model, ViewKind, theme};
 const HEIGHT_FOR_MORE: u16 = 28;
 /// The maximum height of the title bar, in rows.
 const ROWS_MAX: usize = 4;
-/// The number of columns that the timeline's heading needs next to the command, for `key event 2398/5739` and the surrounding
-/// rules.
+/// The number of columns that the timeline's heading needs in addition to the command. These columns hold a counter such as
+/// `key event 2398/5739` and the horizontal lines around it.
 const BESIDE_COMMAND: i32 = 27;
 
 /// The place where the command is shown.
@@ -31,8 +31,8 @@ fn command_row(model: &Model, columns: i32) -> CommandRow {
     }
 }
 
-/// Returns the command if the timeline's heading must show it. On a short screen the command may be truncated, but `y` always
-/// copies the whole command.
+/// Returns the command if the timeline's heading must show it. On a short screen the command may be truncated, but pressing `y`
+/// always copies the whole command.
 #[must_use]
 pub fn for_timeline(model: &Model, columns: i32, has_own_rows: bool) -> Option<String> {
     let is_meant = command_row(model, columns) != CommandRow::BesideTabs && !has_own_rows;

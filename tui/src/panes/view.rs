@@ -16,13 +16,13 @@ pub(crate) struct ViewText {
     pub option: &'static str,
     /// The description for `--help`, without a final period.
     pub about: &'static str,
-    /// The description in the list of keys.
+    /// The description in the list of keyboard shortcuts.
     pub key: &'static str,
     /// The view's symbols with their meanings, most frequent first. A test checks that no glyph is missing.
     pub symbols: &'static [(&'static str, &'static str)],
 }
 
-/// A view of the terminal UI, which defines its text, its size and its response to keys.
+/// A view of the terminal UI. Each view defines its own text, size and response to key presses.
 pub(crate) trait ScreenView {
     fn text(&self) -> &'static ViewText;
 
@@ -34,7 +34,7 @@ pub(crate) trait ScreenView {
         most
     }
 
-    /// Returns the number of rows below which the view must hide important information.
+    /// Returns the minimum number of rows that the view needs to show all important information.
     fn minimum_rows(&self, _model: &Model) -> i32 {
         0
     }

@@ -28,8 +28,8 @@ pub(super) struct TopicBounds {
     pub(super) partitions: BTreeMap<PartitionIndex, LogBounds>,
 }
 
-/// Runs an admin command. An error response is reported against `subject`, and a command that cannot be parsed fails with the code
-/// `invalid`.
+/// Runs an admin command. If the response contains an error, the error message names `subject`. If the command cannot be parsed, it
+/// fails with the error code in `invalid`.
 pub(super) fn request(live: &mut Live, command: &str, subject: &str, invalid: ErrorCode) -> Result<Vec<Response>, CommandError> {
     let Answer { code, responses } = live.order(command).map_err(|mistake| CommandError::from_mistake(invalid, &mistake))?;
     match code {
@@ -106,7 +106,8 @@ pub(super) fn offsets_for_time(
         Response::ListOffsets(listed) => Some(listed.partitions),
         _ => None,
     });
-    // The client requests the earliest and latest offsets first, so the last response for a partition is the one for the timestamp.
+    // The client requests the earliest and latest offsets first, so the last response for a partition contains the result of the
+    // timestamp lookup.
     let last: BTreeMap<_, _> = listed.flatten().map(|listed| (listed.partition.partition, listed.offset)).collect();
     Ok(last.into_iter().filter_map(|(partition, offset)| Some((partition, offset?))).collect())
 }
@@ -164,7 +165,7 @@ pub(super) fn transaction(live: &mut Live, id: &str) -> Result<(Option<BrokerId>
     described.map(|facts| (coordinator, facts)).ok_or_else(wrong)
 }
 
-/// Fences the producer that has a transactional ID, and aborts its transaction.
+/// Fences the producer with the given transactional ID, and aborts its transaction.
 pub(super) fn terminate_transaction(live: &mut Live, id: &str) -> Result<(), CommandError> {
     check_transactional_id(id)?;
     request(live, &format!("terminate-transaction {id}"), id, ErrorCode::InvalidRequest).map(drop)

@@ -115,7 +115,7 @@ impl ClientConfig {
                     }
                     options.notes.push(format!("{key} has no effect in the simulator"));
                 }
-                // Kafka's clients accept unknown keys too, and only log a warning.
+                // Kafka's clients also accept unknown configuration keys and only log a warning.
                 Lookup::Unknown(hint) => {
                     let hint = if let Hint::Nearest(near) = hint { format!("; did you mean {near}?") } else { String::new() };
                     options.notes.push(format!("ignoring unknown {} configuration key {key}{hint}", self.owner.word()));

@@ -81,7 +81,7 @@ impl PromptCluster {
         self.topics.iter().chain(&self.groups).cloned().chain(servers).chain(consumers).collect()
     }
 
-    /// Converts the session so far into a scenario.
+    /// Converts the commands that the session has run so far into a scenario.
     pub(super) fn scenario(&self) -> Result<Scenario, CommandError> {
         let read = Scenario::read(&self.live.save(), "session");
         read.map_err(|mistake| CommandError::from_mistake(ErrorCode::UnknownServerError, &mistake))

@@ -449,8 +449,8 @@ pub(super) fn reject_misplaced(options: &Options, action: &str, rules: &[(&str, 
     options.reject_with(action, &misplaced.collect::<Vec<_>>())
 }
 
-/// Adds a note for each option in the space-separated list `names` that was given but that the action does not use. Kafka's tool
-/// ignores these options silently.
+/// Adds a note for each option that the user passed but the action does not use. `names` is a space-separated list of the options
+/// to check. Kafka's tool ignores these options silently.
 pub(super) fn note_unused(options: &mut Options, action: &str, names: &str) {
     for name in names.split_whitespace().filter(|name| options.has(name)).collect::<Vec<_>>() {
         options.notes.push(format!("--{name} has no effect with --{action}"));

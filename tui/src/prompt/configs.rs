@@ -45,7 +45,7 @@ impl ConfigOwner {
         if let Self::Topic(_) = self { Owner::Topic } else { Owner::Broker }
     }
 
-    /// Returns the source that Kafka reports for keys that were set directly on this resource.
+    /// Returns the configuration source that Kafka reports for values that were set directly on this resource.
     fn own_source(&self) -> ConfigSource {
         match self {
             Self::Topic(_) => ConfigSource::Topic,
@@ -133,7 +133,8 @@ pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandErro
 }
 
 impl Entities {
-    /// Reads either a flag for one type (`--topic orders`), or `--entity-type` with `--entity-name` or `--entity-default`.
+    /// Reads the selected entities from either a shorthand option (`--topic orders`), or `--entity-type` with `--entity-name` or
+    /// `--entity-default`.
     fn read(options: &Options) -> Result<Self, CommandError> {
         let flags = [("topic", "topics"), ("broker", "brokers"), ("broker-defaults", "brokers")];
         let mut flags = flags.into_iter().filter(|(flag, _)| options.has(flag));
@@ -215,7 +216,8 @@ fn alter(live: &mut Live, resource: &ConfigOwner, set: &[(String, String)], dele
     Ok(format!("{}Completed updating {updated}.", notes_without_effect(resource.owner(), set)))
 }
 
-/// Returns a note for each key that the simulator does not model. The cluster still stores these keys and reports their values.
+/// Returns a note for each configuration key that the simulator does not model. The cluster still stores these keys and reports
+/// their values.
 pub(super) fn notes_without_effect(owner: Owner, set: &[(String, String)]) -> String {
     let keys = set.iter().map(|(key, _)| key).filter(|key| owner.lookup(key) == Lookup::Known);
     keys.map(|key| format!("note: {key} has no effect in the simulator\n")).collect()
@@ -249,7 +251,7 @@ fn describe_all(live: &mut Live, entities: &Entities, all: bool) -> Result<Strin
     resources.iter().map(|resource| describe(live, resource, all)).collect()
 }
 
-/// Formats the keys that were set on a resource, or every key if `all` is true.
+/// Formats the configuration keys that were set on a resource, or every key if `all` is true.
 fn describe(live: &mut Live, resource: &ConfigOwner, all: bool) -> Result<String, CommandError> {
     resource.check_name()?;
     let mut configs = admin::configs(live, resource).map_err(|error| missing_broker(error, resource, "describeConfigs"))?;
@@ -295,7 +297,7 @@ fn check_whitespace(set: &[(String, String)]) -> Result<(), CommandError> {
     }
 }
 
-/// Rejects keys that cannot be deleted.
+/// Rejects configuration keys that cannot be deleted.
 fn check_deleted(resource: &ConfigOwner, deleted: &[String]) -> Result<(), CommandError> {
     let owner = resource.owner();
     for key in deleted {
@@ -327,7 +329,8 @@ fn missing_broker(error: CommandError, resource: &ConfigOwner, call: &str) -> Co
     error
 }
 
-/// Replaces an error's message with the reason why the first invalid key was rejected, if the key and its value reveal the reason.
+/// Replaces an error's message with the reason why the first invalid configuration entry was rejected, if that reason can be
+/// determined from the entry alone.
 fn explained(error: CommandError, resource: &ConfigOwner, set: &[(String, String)]) -> CommandError {
     let error = missing_broker(error, resource, "incrementalAlterConfigs");
     let owner = resource.owner();
@@ -350,7 +353,8 @@ fn explained(error: CommandError, resource: &ConfigOwner, set: &[(String, String
 
 /// Explains why a value is invalid. Returns `None` if the value is valid or the key is unknown.
 fn invalid_value(owner: Owner, key: &str, value: &str) -> Option<String> {
-    // A broker-level default for a topic key, such as `log.retention.ms`, follows the validation rules of the topic key.
+    // A broker setting that provides the default for a topic setting, such as `log.retention.ms`, is validated like that topic
+    // setting.
     if let (Owner::Broker, Lookup::TopicDefault(synonym)) = (owner, owner.lookup(key)) {
         return invalid_value(Owner::Topic, synonym.topic, value);
     }
@@ -378,7 +382,7 @@ fn source_word(source: ConfigSource) -> &'static str {
     }
 }
 
-/// Returns whether Kafka can change this key on a running broker.
+/// Returns whether Kafka can change this configuration key on a running broker.
 fn is_dynamic_broker_key(key: &str) -> bool {
     DYNAMIC_BROKER_KEYS.split_whitespace().any(|dynamic| dynamic == key)
 }

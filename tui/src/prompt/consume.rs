@@ -21,8 +21,8 @@ use super::formatter::{Formatter, ReadFrom};
 use super::members;
 use super::options::{AllowedOptions, Options, counted};
 
-/// The time limit for a consumer to reach the end of a topic. This limit exceeds the broker and group member session timeouts, so
-/// that the consumer can wait for a new leader or for a failed member's partitions.
+/// The time limit for a consumer to reach the end of a topic. This limit exceeds the session timeouts of brokers and group members,
+/// so the consumer has time to find a new leader or take over a failed member's partitions.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) const OPTIONS: AllowedOptions = AllowedOptions {

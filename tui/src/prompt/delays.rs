@@ -52,7 +52,7 @@ pub(super) fn reason(live: &Live, isr: &mut IsrByPartition, begun: Instant, news
         };
         reasons.extend(reason.filter(|reason| !reasons.contains(reason)));
     }
-    // The last change is the one that ended the wait.
+    // Report the last change in the cluster, because that change ended the wait.
     reasons
         .last()
         .filter(|_| length >= LONG)

@@ -72,10 +72,10 @@ pub(super) fn process_fault(kind: &'static str, options: &Options) -> Result<Lin
         }
         let struck = start(live, &format!("{kind} = {}", list(&targets)), None)?;
         let is_client = |processes: &[ProcessId]| processes.iter().all(|process| matches!(process, ProcessId::Client(_)));
-        // Skip a role that matched no process, which can happen as long as another target matched.
+        // Skip any role that matched no process. The fault still fires if another target matched.
         let hit = targets.iter().zip(&struck.matched).filter(|(_, processes)| !processes.is_empty());
         let (clients, servers): (Vec<_>, Vec<_>) = hit.partition(|(_, processes)| is_client(processes));
-        // Clients have no files, so their messages do not mention data.
+        // Clients store no files, so the output for a client does not mention its data.
         let (server_result, client_result) = match kind {
             "crash" => ("down (killed; files are intact)", "down (killed)"),
             "power-off" => ("down (power failure; unsynced data is lost)", "down (power failure)"),
@@ -274,9 +274,9 @@ impl ActiveFault {
     }
 }
 
-/// Waits until the restarted brokers are back in service, so that a script can continue with the next broker. The wait happens only
-/// when the cluster serves external clients. Otherwise, no time passes between commands, and waiting would hide the events during
-/// the restart.
+/// Waits until the restarted brokers are back in service, so that a script can continue with the next broker. The shell waits only
+/// when the cluster serves external clients. Without external clients, no time passes between commands, and waiting would hide the
+/// events during the restart.
 fn serves_again(live: &mut Live, struck: &Struck) -> bool {
     let brokers = struck.matched.iter().flatten().filter_map(|process| match process {
         ProcessId::Broker(broker) => Some(*broker),

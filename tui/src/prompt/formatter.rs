@@ -47,8 +47,8 @@ enum PrintedPart {
     Value,
 }
 
-/// The parts of a record in the order in which Kafka prints them, each with the property that enables it and that property's
-/// default.
+/// The parts of a record, in the order in which Kafka prints them. Each part is listed with the property that enables it and the
+/// property's default value.
 const PARTS: [(PrintedPart, &str, bool); 7] = [
     (PrintedPart::Timestamp, "print.timestamp", false),
     (PrintedPart::Partition, "print.partition", false),

@@ -86,7 +86,7 @@ enum ResetTarget {
     Shift(i64),
     /// The first record at or after this timestamp.
     Time(Timestamp),
-    /// The first record whose timestamp is at most this duration in the past.
+    /// The first record whose timestamp is no older than this duration.
     Before(Duration),
 }
 

@@ -104,7 +104,8 @@ pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandErro
             LineAction::run(move |cluster| describe(&mut cluster.live, &groups, view))
         }
         "delete" if options.has("topic") => {
-            // Older Kafka releases deleted only that topic's offsets. Without this error, the command would delete the whole group.
+            // Older Kafka releases deleted only the offsets of the topic given with `--topic`. Without this error, the command
+            // would delete the whole group.
             let wrong = "The consumer does not support topic-specific offset deletion from a consumer group: use --delete-offsets \
              --group GROUP --topic TOPIC instead";
             Err(CommandError::invalid(wrong))
@@ -170,8 +171,8 @@ impl GroupFilter {
     }
 }
 
-/// The optional columns and filters of `list`. A column is printed if its field is `Some`, and a non-empty list restricts the
-/// output to groups with one of the listed values.
+/// The optional columns and filters of `list`. A column is printed if its field is `Some`. If the field contains any values, only
+/// the groups that match one of those values are printed.
 struct ListedGroups {
     states: Option<Vec<String>>,
     types: Option<Vec<String>>,

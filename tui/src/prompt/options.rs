@@ -123,8 +123,8 @@ impl Options {
             let value = match allowed.value_rule(name) {
                 ValueRule::None => Some(String::new()),
                 ValueRule::Optional => {
-                    // As in joptsimple, the parser that Kafka's tools use, a word that starts with a dash is the next option and
-                    // not a value.
+                    // A word that starts with a dash is the next option and not a value. Kafka's tools use the joptsimple parser,
+                    // which has the same rule.
                     Some(inline.or_else(|| rest.next_if(|next| !next.starts_with('-')).cloned()).unwrap_or_default())
                 }
                 ValueRule::Required => inline.or_else(|| rest.next().cloned()),

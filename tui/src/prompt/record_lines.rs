@@ -147,7 +147,8 @@ impl ProducerInput {
             // Kafka's console producer sends an empty line as a record and exits on Ctrl-D. A script cannot contain Ctrl-D, so an
             // empty line ends the input instead.
             None if line.is_empty() => return InputLine::End,
-            // Tutorials run the next tool after Ctrl-C or Ctrl-D, which a script cannot contain.
+            // Tutorials stop the producer with Ctrl-C or Ctrl-D before they run the next tool. A script cannot contain these
+            // keystrokes, so a call to a tool ends the input.
             None if commands::find_tool(line).is_some() => return InputLine::Command,
             _ => {}
         }

@@ -36,7 +36,7 @@ pub struct LineReply {
 /// The action that the caller must take after a line.
 pub enum AfterLine {
     Continue,
-    /// Open this scenario, which reproduces the session so far, in the terminal UI.
+    /// Open the terminal UI with this scenario, which reproduces the commands that the session has run so far.
     Watch(Box<Scenario>),
     Quit,
 }
@@ -60,7 +60,7 @@ impl PromptSession {
         Self { cluster: PromptCluster::of(live), input: None, continued: String::new() }
     }
 
-    /// Runs a cluster that has external clients until its gate returns control (see [`Live::serve`]).
+    /// Serves external clients until the I/O layer asks the simulation to return (see [`Live::serve`]).
     pub fn serve(&mut self) {
         self.cluster.live.serve();
     }
@@ -181,12 +181,13 @@ impl PromptSession {
         summary.or_else(|| is_continued.then(String::new))
     }
 
-    /// Stops skipping a rejected producer's input, once the text that was pasted with the command has ended.
+    /// Stops skipping the input of a rejected producer command, once all the lines that were pasted with the command have been
+    /// read.
     pub fn end_skipped_input(&mut self) -> Option<String> {
         self.input.take_if(|input| input.skips_to_end()).map(|input| input.summary())
     }
 
-    /// Returns the terminal prompt, which is the simulated time, or `>` if the next line continues a command.
+    /// Returns the terminal prompt. The prompt shows the simulated time, or `>` if the next line continues a command.
     #[must_use]
     pub fn prompt(&self) -> String {
         if self.is_within_command() { ">".to_owned() } else { format!("{}> ", self.cluster.live.now()) }

@@ -302,7 +302,8 @@ fn describe(live: &mut Live, described: &Described) -> Result<String, CommandErr
         let min_isr = configs.iter().find(|config| config.key == "min.insync.replicas");
         let min_isr = min_isr.and_then(|config| config.value.parse().ok()).unwrap_or(1);
         let problems = &described.problems;
-        // Kafka's tool prints either partitions with a problem, or topics with overrides, or everything.
+        // Kafka's tool has three modes: it prints only the partitions with a problem, only the topics with overrides, or
+        // everything.
         if problems.is_empty() && !(described.with_overrides && own.is_empty()) {
             text += &topic_line(topic, &own);
         }

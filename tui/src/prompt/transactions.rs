@@ -196,8 +196,8 @@ fn list(live: &mut Live, filter: &TransactionFilter) -> Result<String, CommandEr
         }
         // A transactional ID can expire between the two requests.
         let Ok((coordinator, facts)) = admin::transaction(live, &id) else { continue };
-        // Kafka measures the time since the ID's last transaction started, even if that transaction has ended. If the ID has had no
-        // transaction, the start time is -1.
+        // Kafka measures the time since the last transaction with this transactional ID started, even if that transaction has
+        // ended. If the ID has never been used for a transaction, the start time is -1.
         if filter.duration.is_some_and(|least| now.0 - facts.started.unwrap_or(Timestamp::NONE).0 <= least) {
             continue;
         }

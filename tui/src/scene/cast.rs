@@ -17,9 +17,10 @@ use super::survey::{Life, Survey};
 const BROKERS: usize = 3;
 const SLOTS: usize = 3;
 const READERS: usize = 2;
-/// The length of the longest key that fits in a slot, in characters.
+/// The length of the longest record key that fits in a log slot of the animation, in characters.
 const KEY_MAX: usize = 9;
-/// The topic whose records are called orders, whose producer is called the shop and whose consumer is called the warehouse.
+/// The topic for which captions use the online shop example. For this topic, a record is called an order, the producer is called
+/// the shop and the consumer is called the warehouse.
 const ORDERS: &str = "orders";
 
 #[derive(Clone, Debug)]
@@ -35,7 +36,7 @@ pub(super) struct Cast {
     pub(super) records: Vec<ShownRecord>,
     /// The index of the record that the animation follows.
     pub(super) followed: usize,
-    /// The log offset of each slot.
+    /// The log offset of each record slot that is drawn in a broker's box.
     pub(super) offsets: Vec<Offset>,
     /// A note about the parts of the run that the animation omits, or an empty string if nothing is omitted.
     pub(super) left_out: String,
@@ -189,8 +190,8 @@ pub(super) fn readers(survey: &Survey, partition: TopicPartition, lives: &[&Life
     readers
 }
 
-/// Returns the offsets of the records. Subsequent offsets are added only if they are never written, so that a slot that looks empty
-/// really is empty.
+/// Returns the offsets at which the animated records are stored. Later offsets fill the remaining slots only if no record is ever
+/// written there, so that a slot that looks empty really is empty.
 fn offsets(survey: &Survey, main: &Life, lives: &[&Life]) -> Vec<Offset> {
     let mut offsets = distinct([main].iter().chain(lives).flat_map(|life| &life.stored).map(|(_, offset, _)| *offset));
     offsets.truncate(SLOTS);

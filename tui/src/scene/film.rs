@@ -16,8 +16,8 @@ use super::targets::links;
 /// The time for which the final frame is held before the animation loops, in milliseconds.
 const HOLD: i64 = 3_000;
 const FADE: i64 = 250;
-/// The heights that a standalone file reserves for the caption above the drawing and for the note about omissions below the
-/// drawing.
+/// The heights that a standalone SVG file reserves above the drawing (for the caption) and below the drawing (for the note about
+/// omitted details).
 const ABOVE: i64 = 60;
 const BELOW: i64 = 26;
 /// The duration and the distance of a record's fall when the record is removed from a log.
@@ -73,7 +73,8 @@ pub(super) fn film(places: &Places, plan: &Plan, cast: &Cast, title: &str, is_fi
 }
 
 impl Film<'_> {
-    /// Adds a stationary element whose opacity is a function of time. The function is sampled whenever the plan changes.
+    /// Adds a stationary element whose opacity is a function of time. The function is sampled whenever any element appears or
+    /// disappears.
     fn put_while(&mut self, layer: usize, svg: String, place: Point, opacity: impl Fn(i64) -> i64) {
         let edges = self.plan.sentences.iter().map(|sentence| sentence.from);
         let mut times: Vec<i64> = self.turns.iter().copied().chain(edges).collect();
@@ -114,7 +115,7 @@ impl Film<'_> {
         let controller = self.places.controller;
         let name = text(0, 5, "controller", if self.places.is_tall { "tiny" } else { "soft" }, "middle");
         let svg = card("card", (controller.width, controller.height), 13) + &name;
-        // The tall layouts have little room, so they show the controller only during an election.
+        // The vertical layouts have little room, so they show the controller only during an election.
         let acts: Vec<i64> =
             self.plan.flights.iter().filter(|flight| flight.what == Flying::Star).map(|flight| flight.at).collect();
         let is_there = |time: i64| acts.iter().any(|at| (at - FADE..at + FLIGHT).contains(&time));

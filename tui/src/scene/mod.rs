@@ -63,7 +63,7 @@ pub enum Wanted<'a> {
     Record(TopicPartition, Offset),
 }
 
-/// The records that an animation shows. A focus can be reused for another run of the same scenario.
+/// The records that an animation shows. The same `Focus` can be reused for another run of the same scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Focus {
     partition: TopicPartition,
@@ -83,7 +83,8 @@ pub struct SceneSentence {
     pub text: String,
     /// The time at which the caption appears, in milliseconds from the start of the animation.
     pub from: i64,
-    /// The time at which this step is complete. From then on, the step only waits for the other run in a comparison.
+    /// The time at which this animation step is complete. If two runs are being compared, the animation then waits for the other
+    /// run to finish its step.
     pub rests: i64,
     pub until: i64,
     /// The simulated time of the step.
@@ -158,7 +159,7 @@ impl Focus {
         Ok(Self { partition: main.id.0, followed: records.len() - 1, records, readers, topics, topic })
     }
 
-    /// Returns a focus that follows the record at the given 0-based index, or `None` if the index is out of range.
+    /// Returns a `Focus` that follows the record at the given 0-based index, or `None` if the index is out of range.
     #[must_use]
     pub fn following(self, followed: usize) -> Option<Self> {
         (followed < self.records.len()).then_some(Self { followed, ..self })
@@ -171,7 +172,7 @@ impl Focus {
 }
 
 impl Scene {
-    /// Builds the animation of the focused records in one run.
+    /// Builds the animation of one run for the records in `focus`.
     ///
     /// # Errors
     ///

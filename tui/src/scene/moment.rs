@@ -1,5 +1,5 @@
-//! Defines a moment, which is one step of the animation with its caption and its visual changes. Brokers, consumers, records and
-//! slots are identified by their indexes in the cast.
+//! Defines [`Moment`], which is one step of the animation with its caption and its visual changes. Brokers, consumers, records and
+//! slots are identified by their indexes in `Cast`.
 
 use std::collections::BTreeSet;
 
@@ -135,7 +135,8 @@ pub(super) enum Flying {
     Star,
 }
 
-/// A visual change. Each change has a delay in milliseconds, measured from the end of the moment's initial pause ([`BREATH`]).
+/// A visual change. Each change has a delay in milliseconds, measured from the end of the pause at the start of the animation step
+/// ([`BREATH`]).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Act {
     See(Seen, i64),
@@ -191,7 +192,7 @@ pub(super) enum MomentKind {
 pub(super) struct Moment {
     pub(super) at: Instant,
     pub(super) kind: MomentKind,
-    /// The caption, or `None` if the moment changes the drawing without one.
+    /// The caption, or `None` if this animation step changes the drawing without a caption.
     pub(super) caption: Option<Caption>,
     pub(super) actors: BTreeSet<Node>,
     pub(super) records: BTreeSet<usize>,
@@ -203,7 +204,7 @@ impl Moment {
         self.caption.is_none()
     }
 
-    /// Returns the delay before the moment's last movement starts.
+    /// Returns the delay before the last movement of this animation step starts.
     pub(super) fn last_move(&self) -> i64 {
         self.acts.iter().filter_map(|act| if let Act::Fly { after, .. } = act { Some(*after) } else { None }).max().unwrap_or(0)
     }

@@ -1,5 +1,5 @@
 //! Defines the layouts, in SVG user units. The brokers form a triangle between the producer and the consumers, so a straight link
-//! between any two brokers avoids the third. Brokers never change position.
+//! between two brokers never crosses the third broker. Brokers never change position.
 
 use serde::Serialize;
 
@@ -45,7 +45,7 @@ pub(super) struct Places {
     pub(super) kafka: Area,
     pub(super) controller: Area,
     shop: Area,
-    /// The areas of the consumers. A single consumer is centered in the space for both.
+    /// The areas of the two consumers. If there is only one consumer, it is centered across both areas.
     readers: [Area; 2],
     has_two_readers: bool,
     brokers: [Area; 3],
@@ -130,7 +130,7 @@ impl Places {
         self.is_tall && (client == Node::Shop || !self.has_two_readers)
     }
 
-    /// Returns the coordinates of a spot's center.
+    /// Returns the coordinates of the center of a [`Spot`].
     pub(super) fn point(&self, spot: Spot) -> Point {
         let number = |index: usize| i64::try_from(index).unwrap_or(0);
         match spot {
@@ -201,7 +201,7 @@ impl Places {
         let is_shop = client == Node::Shop;
         let side = if is_shop { machine.x } else { machine.x + machine.width };
         if let (Node::Reader(reader), true) = (client, self.has_two_readers) {
-            // Route the link between the cluster and the consumers so that it does not cross another broker.
+            // Route this link through the gap between the cluster and the consumers, so that it does not cross another broker.
             let (lane, end) = if reader == 0 { (area.x - 12, machine_y - 16) } else { (area.x - 24, machine_y + 16) };
             let lane = if machine_y > self.size.1 * 2 / 3 { 2 * area.x - 36 - lane } else { lane };
             if (area.y + 14..area.y + area.height - 14).contains(&end) {

@@ -1,4 +1,5 @@
-//! Schedules the moments on the animation's timeline. The resulting plan gives the start and end time of every visible element.
+//! Schedules the steps of the animation on its timeline. The resulting [`Plan`] gives the start and end time of every visible
+//! element.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +44,8 @@ pub(super) struct Flight {
 pub(super) struct Sentence {
     pub(super) text: String,
     pub(super) from: i64,
-    /// The time at which this step is complete. From then on, the step only waits for the other run in a comparison.
+    /// The time at which this animation step is complete. If two runs are being compared, the animation then waits for the other
+    /// run to finish its step.
     pub(super) rests: i64,
     pub(super) until: i64,
     /// The simulated time of the step.
@@ -57,7 +59,7 @@ pub(super) struct Plan {
     pub(super) flights: Vec<Flight>,
     pub(super) sentences: Vec<Sentence>,
     pub(super) length: i64,
-    /// The index of the span that each subject shows at the current end of the plan.
+    /// For each [`Subject`], the index of the span that is visible at the end of the steps scheduled so far.
     open: BTreeMap<Subject, usize>,
 }
 
@@ -68,7 +70,7 @@ impl Plan {
         plan
     }
 
-    /// Returns two plans of equal length in which corresponding moments start at the same time.
+    /// Returns two schedules of equal length in which corresponding animation steps start at the same time.
     pub(super) fn together(mut one: &[Moment], mut other: &[Moment]) -> [Self; 2] {
         let mut plans = [Self::default(), Self::default()];
         loop {
@@ -127,7 +129,7 @@ impl Plan {
         self.sentences.push(Sentence { text, from, rests: self.length, until: self.length, at: moment.at, word });
     }
 
-    /// Shows an element, replacing any element with the same subject.
+    /// Shows an element, replacing any element that occupies the same part of the drawing.
     fn see(&mut self, seen: Seen, at: i64) {
         let subject = seen.subject();
         if self.open.get(&subject).and_then(|index| self.spans.get(*index)).is_some_and(|span| span.seen == seen) {

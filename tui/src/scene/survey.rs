@@ -25,13 +25,14 @@ pub(super) struct Life {
     pub(super) sends: usize,
     answered: Option<Instant>,
     is_refused: bool,
-    /// Each append of the record by a leader, in order, with the offset and the ID of the idempotent producer.
+    /// The appends of this record by a leader, in order. Each entry includes the offset and the ID of the idempotent producer.
     pub(super) stored: Vec<(ProcessId, Offset, Option<ProducerId>)>,
     /// The logs that contain the record at the end of the run, or that contained it until it was deleted intentionally.
     holders: BTreeSet<(ProcessId, Offset)>,
     is_expired: bool,
     pub(super) readers: Vec<ProcessId>,
-    /// The consumer and the time for each occasion on which the record was processed.
+    /// The consumer that processed the record and the time at which it did so, with one entry for each time the record was
+    /// processed.
     handled: Vec<(ProcessId, Instant)>,
 }
 
@@ -56,7 +57,7 @@ pub(super) struct Survey {
     /// The consumers that report when they have processed a record.
     pub(super) workers: BTreeSet<ProcessId>,
     committed: BTreeMap<(GroupId, TopicPartition), Offset>,
-    /// Each partition and consumer that polls it, ordered by the time of the first poll.
+    /// The pairs of a partition and a consumer that polls it, ordered by the time of the first poll.
     pub(super) polls: Vec<(TopicPartition, ProcessId)>,
     first_fault: Option<Instant>,
 }

@@ -1,4 +1,4 @@
-//! Derives the clickable areas of an animation from its plan, along with a text description for screen readers.
+//! Derives the clickable areas of an animation from its [`Plan`], along with a text description for screen readers.
 
 use serde::Serialize;
 

@@ -33,8 +33,8 @@ enum ListRow<'a> {
     Story(usize, &'a Choice),
 }
 
-/// Lets the user choose a scenario, starting with the scenario at index `start` selected. Returns the chosen index, or `None` if
-/// the user quits. Returns an error if terminal I/O fails.
+/// Lets the user choose a scenario. The scenario at index `start` is selected initially. Returns the chosen index, or `None` if the
+/// user quits. Returns an error if terminal I/O fails.
 pub fn choose(title: &str, groups: &[StoryGroup], start: usize, look: Look) -> io::Result<Option<usize>> {
     let guard = TerminalGuard::enter(false)?;
     let mut terminal = Terminal::new(CrosstermBackend::new(stdout()))?;
@@ -81,7 +81,7 @@ pub struct Filter {
 }
 
 impl Filter {
-    /// Handles a key that starts, edits or clears the filter. Returns whether the key was consumed.
+    /// Handles a key press that starts, edits or clears the filter. Returns whether the key press was consumed.
     fn take(&mut self, key: KeyEvent) -> bool {
         if key.kind != KeyEventKind::Press || key.modifiers.contains(KeyModifiers::CONTROL) {
             return false;
@@ -137,8 +137,8 @@ enum Move {
     Last,
     /// Moves to the next group, wrapping around after the last group.
     NextGroup,
-    /// Moves to the start of the current group, or to the previous group if the selection is already there. The move wraps around
-    /// before the first group.
+    /// Moves to the start of the current group, or to the previous group if the selection is already at the start. From the first
+    /// group, the selection wraps around to the last group.
     PreviousGroup,
 }
 
@@ -184,7 +184,7 @@ fn stories(groups: &[StoryGroup]) -> impl Iterator<Item = &Choice> {
     groups.iter().flat_map(|group| &group.choices)
 }
 
-/// Returns the height of the list, which excludes the title, the keys and the description.
+/// Returns the height of the list, which excludes the title, the keyboard shortcuts and the description.
 fn rows_of_list(height: i32) -> i32 {
     let story = if height < ROWS_FOR_STORY { 0 } else { STORY_ROWS };
     (height - 3 - story).max(0)

@@ -12,8 +12,8 @@ use tribunal::trace::narration::label;
 
 use super::{Model, Recording};
 
-/// A change delays later events by a few milliseconds, so equal steps still match if they are at most `1 / SHIFT` of the run's
-/// duration apart.
+/// Equal steps in two runs match if their times differ by at most `1 / SHIFT` of the run's duration. The tolerance is needed
+/// because changing a setting or a fault delays later events by a few milliseconds.
 const SHIFT: u64 = 100;
 
 /// A step that occurs in one run, or a pair of matching steps from both runs.

@@ -120,8 +120,8 @@ impl Model {
         true
     }
 
-    /// Ends the comparison and keeps only the modified run. Returns `false` if the run has extra faults or pinned choices, because
-    /// the original guide does not cover them.
+    /// Ends the comparison and keeps only the modified run. Returns `false` if the run has extra faults or pinned random choices,
+    /// because the lesson's guide does not cover such a run.
     pub(super) fn keep_settings(&mut self) -> bool {
         let Some(fork) = &self.fork else { return true };
         let parts = |recording: &Recording| recording.scenario.as_ref().map(|known| (known.faults.len(), known.pins.len()));
@@ -182,7 +182,7 @@ fn names(original: &Recording, forked: &Recording) -> [String; 2] {
     let mut after = Vec::new();
     let mut keys: Vec<&str> = Vec::new();
     for (key, _) in forked.settings.iter().skip(original.settings.len()).rev() {
-        // If a key is set twice, the last value wins.
+        // If a setting is given twice, the last value wins.
         if keys.contains(&key.as_str()) {
             continue;
         }

@@ -18,9 +18,9 @@ const DIGITS: usize = 12;
 
 #[derive(Clone, Debug, Default)]
 pub struct GuideState {
-    /// The index of the most recently shown stop, or `None` if the user is not following the guide.
+    /// The index of the most recently shown guide stop, or `None` if the user is not following the guide.
     pub index: Option<usize>,
-    /// The result of each question, keyed by the index of its stop.
+    /// The result of each question, keyed by the index of the guide stop that asks it.
     pub results: BTreeMap<usize, QuestionResult>,
     /// The index of the selected choice.
     pub selected: usize,
@@ -63,7 +63,7 @@ impl Model {
         self.guide.whole.as_ref().unwrap_or(&self.recording)
     }
 
-    /// Returns the number of the question at the most recently shown stop, such as `2 of 3`.
+    /// Returns the number of the question at the most recently shown guide stop, such as `2 of 3`.
     #[must_use]
     pub fn question_number(&self) -> String {
         let asks = |moment: &&Moment| moment.question.is_some();
@@ -96,7 +96,7 @@ impl Model {
             self.notice = Some("press n to start the guide".to_owned());
             return;
         };
-        // If the cursor has moved away from the guide, return to the most recent stop.
+        // If the cursor has moved away from the guide's current stop, return to that stop.
         let index = if self.moment().is_some() { index.checked_sub(1) } else { Some(index) };
         match index {
             Some(index) => self.show_moment(index),
@@ -104,7 +104,7 @@ impl Model {
         }
     }
 
-    /// Shows the stop with the given index, as if the user had skipped all earlier questions.
+    /// Shows the guide stop with the given index, as if the user had skipped all earlier questions.
     pub fn open_moment(&mut self, index: usize) {
         for earlier in 0..index {
             let asks = self.recording.guide.moments.get(earlier).is_some_and(|moment| moment.question.is_some());
@@ -138,7 +138,7 @@ impl Model {
         self.overlay = if is_answered { ScreenOverlay::Answer } else { ScreenOverlay::None };
     }
 
-    /// Returns the index of the first stop whose question has been neither answered nor skipped.
+    /// Returns the index of the first guide stop whose question has been neither answered nor skipped.
     fn first_open(&self) -> Option<usize> {
         let mut moments = self.recording.guide.moments.iter().enumerate();
         moments.find(|(index, moment)| moment.question.is_some() && !self.guide.results.contains_key(index)).map(|(index, _)| index)
@@ -205,8 +205,8 @@ impl Model {
         }
     }
 
-    /// Handles a typed character. During a question, a letter picks a choice and a digit extends a numeric answer. After the
-    /// answer, a letter jumps to a supporting step.
+    /// Handles a typed character. During a question, a letter picks a choice and a digit extends a numeric answer. Once the answer
+    /// is shown, a letter jumps to one of the steps that support the answer.
     fn type_to_guide(&mut self, letter: char) {
         match self.overlay {
             ScreenOverlay::Question if letter.is_ascii_digit() => {

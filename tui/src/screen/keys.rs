@@ -24,7 +24,7 @@ pub enum KeyContext {
     Prompt,
     /// The guide shows a question, so letters select an answer.
     Question,
-    /// The guide shows an answer, so letters jump to the supporting steps.
+    /// The guide shows an answer, so letter keys jump to the steps that support the answer.
     Answer,
 }
 
@@ -214,11 +214,11 @@ pub fn message(pressed: PressedKey, overlay: &ScreenOverlay) -> Option<ScreenMes
     }
 }
 
-/// Key pairs that share one footer label. In the binding table, the second key carries the label and directly follows the first
-/// key.
+/// The pairs of keyboard shortcuts that share one footer label. In the binding table, the second shortcut of a pair directly
+/// follows the first and has the label.
 const PAIRS: [(&str, &str); 2] = [("↑ k", "↑↓"), ("↑", "↑↓")];
 
-/// Returns the footer keys and labels for an overlay.
+/// Returns the keyboard shortcuts and labels for an overlay's footer.
 #[must_use]
 pub fn footer(context: KeyContext) -> Vec<Offer> {
     let is_shown = |binding: &Binding| binding.context == context && !binding.footer.is_empty();
@@ -244,7 +244,7 @@ Every event in a run has a step number, and the *cursor* is the step that the sc
 heartbeats and empty fetches. The arrow keys skip routine events and stop at *key events*, such as a send, an election or a crash.
 ";
 
-/// The key tables of the book page, each with a heading and an introduction.
+/// The tables of keyboard shortcuts on the book page, each with a heading and an introduction.
 const BOOK_KEYS: [(KeyContext, &str, &str); 5] = [
     (
         KeyContext::Screen,

@@ -17,8 +17,8 @@ use ratatui_core::layout::Rect;
 /// The minimum screen size, in columns and rows. A smaller screen shows only a notice.
 pub const SIZE_MIN: (u16, u16) = (60, 16);
 
-/// The minimum height to which the explanation pane shrinks in favor of a view. These rows hold the heading, the event, its cause
-/// and the next event.
+/// The minimum height to which the explanation pane shrinks to make room for a view. These rows hold the heading, the event, its
+/// cause and the next event.
 const STORY_ROWS_KEPT: u16 = 5;
 /// The minimum height of the event list. Fewer rows would hold only a heading and one event, so the view keeps those rows instead.
 const EVENT_ROWS_MIN: u16 = 3;
@@ -45,10 +45,10 @@ pub struct Areas {
 /// The number of rows that a view needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BodyRows {
-    /// The number of rows with which the view can show everything.
+    /// The number of rows that the view needs to show everything.
     pub rows: u16,
-    /// The number of rows below which the view must hide important information. The explanation pane shrinks to provide these rows,
-    /// down to [`STORY_ROWS_KEPT`].
+    /// The minimum number of rows that the view needs to show all important information. The explanation pane shrinks to provide
+    /// these rows, down to [`STORY_ROWS_KEPT`].
     pub minimum: u16,
 }
 
@@ -67,7 +67,7 @@ pub fn areas(area: Rect, title: u16, wants: impl FnOnce(u16) -> BodyRows) -> Opt
         24..30 => 6,
         30.. => 8,
     };
-    // On the shortest screens, the timeline also loses one row to the view.
+    // On the shortest screens, the timeline is also one row shorter to make room for the view.
     let timeline = if area.height < 18 { 2 } else { 3 };
     let side_width = if area.width >= SIDE_FROM_COLUMNS { SIDE_COLUMNS } else { 0 };
     let mut body = area.height - story - timeline - title - KEY_ROWS;

@@ -43,7 +43,7 @@ impl Model {
     #[must_use]
     pub fn line_at(&self, step: Step) -> Option<StoryLine<'_>> {
         match self.recording.parts.get(self.recording.part_at(step))? {
-            // While a question hides later events, the last known step may not belong to any part.
+            // While an unanswered guide question hides later events, the last visible step may not belong to any `Part`.
             Part::Shown(beat) => {
                 Some(StoryLine::Beat(self.recording.beat_before(step.next()).map_or(*beat, |here| here.max(*beat))))
             }

@@ -1,4 +1,4 @@
-//! The messages that update the model of the terminal UI. Messages come from keys, the clock and tests.
+//! The messages that update the model of the terminal UI. Messages come from key presses, the clock and tests.
 
 use tribunal::time::Duration;
 

@@ -50,9 +50,9 @@ pub struct Model {
     /// The zoom level of the ownership chart. Level 0 shows the whole run, and each further level shows a quarter of the previous
     /// span.
     pub span: u32,
-    /// The event kind that `[` and `]` jump to when no search is active.
+    /// The event kind that the `[` and `]` keys jump to when no search is active.
     pub kind: Kind,
-    /// The search text that `[` and `]` jump to.
+    /// The search text whose matches the `[` and `]` keys jump to.
     pub searched: Option<String>,
     pub zoom: Zoom,
     /// Whether the Cluster view shows epochs, metadata images and latencies.
@@ -69,7 +69,7 @@ pub struct Model {
     pub other: Option<Box<Model>>,
     /// The index of the cursor's row in the comparison of the two runs.
     pub compared: usize,
-    /// The run from before shrinking, with its cursor position.
+    /// The original run and its cursor position, if a shrunk run is being shown.
     pub(super) larger: Option<(Arc<Recording>, Step)>,
     /// The fraction of reruns with different random choices that still fail, at several points in the run.
     pub doom: Option<Arc<Doom>>,
@@ -166,7 +166,7 @@ pub enum ScreenEffect {
 pub struct SettingPrompt {
     pub text: String,
     pub refused: Option<String>,
-    /// The setting keys that contain the input.
+    /// The configuration keys that contain the typed text.
     pub keys: Vec<String>,
 }
 
@@ -269,9 +269,10 @@ impl Model {
         command
     }
 
-    /// Moves the cursor to the opening position. If the run has a guide, that position is the last key event before the first
-    /// record or fault, because everything earlier is setup. Otherwise it is the last key event before the first problem, which may
-    /// be thousands of events into the run. If the run has no record, fault or problem, the cursor stays at the start.
+    /// Moves the cursor to the position at which the UI opens. If the run has a guide, that position is the last key event before
+    /// the first record or fault, because everything earlier is setup. Without a guide, the position is the last key event before
+    /// the first problem, which may be thousands of events into the run. If the run has no record, fault or problem, the cursor
+    /// stays at the start.
     pub fn move_to_opening(&mut self) {
         let trouble = self.recording.troubles.first().filter(|_| self.recording.guide.moments.is_empty());
         let before_trouble = trouble.and_then(|trouble| self.recording.beat_before(*trouble));
@@ -281,8 +282,8 @@ impl Model {
         }
     }
 
-    /// Advances the opening position to the first appended record if the logs are still empty, so that the first frame shows some
-    /// activity.
+    /// If the logs are still empty at the position where the UI opens, advances that position to the first appended record. The
+    /// first frame then shows some activity.
     pub fn open_at_first_record(&mut self) {
         let is_record = |event: &&Event| matches!(event.fact, Fact::Log(LogFact::RecordsAppended { .. })) && event.is_beat();
         let events = self.recording.events();
@@ -299,14 +300,15 @@ impl Model {
         self.recording.last()
     }
 
-    /// Returns whether the cursor is at the start or at the opening position, where the run's introduction is shown.
+    /// Returns whether the cursor is at the start of the run or at the position where the UI opened. The run's introduction is
+    /// shown at both positions.
     #[must_use]
     pub fn is_at_beginning(&self) -> bool {
         self.cursor == Step(0) || self.cursor == self.opening
     }
 
-    /// Returns the introduction shown at the opening position. The introduction is the run's description, or its result if there is
-    /// no description.
+    /// Returns the introduction that is shown when the UI opens. The introduction is the run's description, or the run's result if
+    /// there is no description.
     #[must_use]
     pub fn introduction(&self) -> Option<String> {
         let recording = &self.recording;
@@ -326,7 +328,7 @@ impl Model {
         self.follow_step(self.cursor);
     }
 
-    /// Moves the cursor of this run only.
+    /// Moves the cursor in this run without moving the cursor in the compared run.
     pub(super) fn set_cursor(&mut self, step: Step) {
         let recording = Arc::clone(&self.recording);
         let step = step.min(recording.last());
@@ -362,8 +364,8 @@ impl Model {
         true
     }
 
-    /// Returns the index of the selected partition. If the user has not chosen a partition, the default is the partition of a check
-    /// violated at the cursor, or else the first partition that a producer writes to.
+    /// Returns the index of the selected partition. If the user has not chosen a partition and a check is violated at the cursor,
+    /// the default is the partition of that violation. Otherwise, the default is the first partition that a producer writes to.
     #[must_use]
     pub fn partition(&self) -> usize {
         self.chosen.or_else(|| self.verdict().map(|(index, _)| index)).unwrap_or(self.recording.first)

@@ -51,7 +51,7 @@ impl Recording {
         };
         let findings = self.findings.iter().map(|finding| match finding.step {
             Some(found) if finding.is_violation() && found <= step => finding.clone(),
-            // The result of any other check depends on the whole run, so hide it.
+            // Hide the result of any check that has not been violated by this step, because that result depends on the whole run.
             _ => CheckFinding { name: finding.name.clone(), status: None, step: None, place: None, detail: String::new() },
         });
         let expected = self.scenario.as_deref().map(expected).unwrap_or_default();
@@ -71,8 +71,9 @@ impl Recording {
     }
 }
 
-/// Returns the settings that would have prevented the first violation that a setting can fix. The scenario's own passing alternatives
-/// come first, because the other suggestions are derived from the cause of the loss and have not been tested.
+/// Finds the first violation that a setting can fix, and returns the settings that would have prevented it. The scenario's own
+/// passing `[[rules]]` alternatives come first. The other suggestions are derived from the cause of the loss and have not been
+/// tested.
 fn remedies(scenario: &Scenario, trace: &Trace, checks: &[CheckResult]) -> Remedies {
     let violated = || checks.iter().filter(|check| check.status == Status::Violated);
     if violated().next().is_none() {

@@ -1,9 +1,10 @@
-//! The keys that are offered in the current state. A terminal shows them in the footer, and the web page shows them as buttons.
+//! The keyboard shortcuts that are available in the current state. A terminal shows these shortcuts in the footer, and the web page
+//! shows them as buttons.
 
 use super::Model;
 use super::keys::{self, BINDINGS, Binding, KeyContext};
 
-/// A key, or a pair of opposite keys, with a label.
+/// A keyboard shortcut, or a pair of opposite shortcuts, with a label.
 #[derive(Clone, Debug)]
 pub struct Offer {
     /// The key bindings. In a pair, the backward key comes first.
@@ -11,7 +12,7 @@ pub struct Offer {
     /// The keys as the footer displays them, such as `←→`.
     pub keys: &'static str,
     pub word: &'static str,
-    /// The priority of the offer. If the footer is too narrow, the offers with the highest rank are dropped first.
+    /// The priority of this footer entry. If the footer is too narrow, the entries with the largest `rank` are dropped first.
     rank: u8,
 }
 
@@ -44,7 +45,7 @@ fn binding(context: KeyContext, name: &str) -> Option<&'static Binding> {
     BINDINGS.iter().find(|binding| binding.context == context && binding.name == name)
 }
 
-/// Returns all keys that are currently offered.
+/// Returns all keyboard shortcuts that are currently available.
 #[must_use]
 pub fn offers(model: &Model) -> Vec<Offer> {
     let context = keys::context(&model.overlay);
@@ -60,18 +61,18 @@ pub fn offers(model: &Model) -> Vec<Offer> {
 }
 
 impl Offer {
-    /// Creates an offer for an overlay. All overlay keys have the same rank, so the last keys are dropped first.
+    /// Creates a footer entry for an overlay. All entries of an overlay have the same rank, so the last entries are dropped first.
     pub(super) fn of_window(bindings: Vec<&'static Binding>, keys: &'static str, word: &'static str) -> Self {
         Self { bindings, keys, word, rank: 0 }
     }
 
-    /// Returns the offer's width in the footer, including the trailing spaces.
+    /// Returns the width of this entry in the footer, including the trailing spaces.
     fn columns(&self) -> usize {
         self.keys.chars().count() + 1 + self.word.chars().count() + 2
     }
 }
 
-/// Drops the least important offers until the rest fit in a footer that is `columns` wide.
+/// Drops the least important entries until the rest fit in a footer that is `columns` wide.
 #[must_use]
 pub fn fitting(mut offers: Vec<Offer>, columns: usize) -> Vec<Offer> {
     while offers.iter().map(Offer::columns).sum::<usize>() > columns + 2

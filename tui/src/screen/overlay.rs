@@ -12,7 +12,7 @@ use super::what_if::MenuEntry;
 
 /// The maximum length of a prompt's input, in characters.
 const PROMPT_CHARS: usize = 60;
-/// The maximum length of a setting, in characters. A long key with a list of topics must fit.
+/// The maximum length of a setting, in characters. The limit must allow for a long configuration key with a list of topics.
 const SETTING_CHARS: usize = 300;
 
 /// Handles a message that opens, changes or closes an overlay. Other messages are ignored.

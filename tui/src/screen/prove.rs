@@ -87,7 +87,7 @@ impl Model {
         format!("shrunk from {before} to {} events (S to save, u to undo)", size.events)
     }
 
-    /// Restores the run from before shrinking. Returns `false` if the run has not been shrunk.
+    /// Restores the original run after shrinking. Returns `false` if the run has not been shrunk.
     pub(super) fn leave_small(&mut self) -> bool {
         let Some((recording, cursor)) = self.larger.take() else { return false };
         self.recording = recording;
@@ -138,7 +138,7 @@ mod tests {
         Model::new(Arc::new(recording.shown_by("tribunal watch test.toml".to_owned())))
     }
 
-    /// A scenario in which the leader fails while it has the only replica of records written with acks=1. The scenario also
+    /// A scenario in which the leader fails before any follower has replicated the records written with acks=1. The scenario also
     /// contains many irrelevant details.
     const LOSS: &str = r#"
         name = "loss"

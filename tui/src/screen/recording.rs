@@ -62,7 +62,7 @@ pub struct RecordedPartition {
     pub replicas: Vec<BrokerId>,
     /// The maximum space needed to draw the partition's consumers.
     pub readers: Room,
-    /// The common prefix of all keys, up to its last punctuation character. For example, `bed-1` and `bed-2` have the prefix
+    /// The common prefix of all record keys, up to its last punctuation character. For example, `bed-1` and `bed-2` have the prefix
     /// `bed-`. The prefix is often empty.
     pub key_prefix: String,
 }
@@ -132,7 +132,7 @@ pub struct Recording {
     pub messages: MessageIndex,
     /// The description of the run, which is shown at its first step.
     pub about: String,
-    /// The command that opens the run, without the options that select a frame, such as `tribunal watch 06-lost-ack`.
+    /// The command that opens the run, such as `tribunal watch 06-lost-ack`. The command omits the options that select a frame.
     pub command: String,
     /// The scenario, which is needed to repeat the run with different faults, or `None` if only the events are available.
     pub scenario: Option<Arc<Scenario>>,
@@ -238,8 +238,9 @@ impl Recording {
         self.end
     }
 
-    /// Returns the last of the link failures or repairs that directly follow `step`, or `step` itself if there are none. The user
-    /// sees a fault and its link changes as one event, so the view at the fault must already include those changes.
+    /// Returns the last step in the series of link failures or repairs that directly follows `step`, or `step` itself if there is
+    /// no such series. The user sees a fault and its link changes as one event, so the view at the fault must already include those
+    /// changes.
     #[must_use]
     pub fn with_links(&self, step: Step) -> Step {
         let is_link = |event: &&Event| matches!(event.fact, Fact::Fault(FaultFact::LinkCut { .. } | FaultFact::LinkHealed { .. }));

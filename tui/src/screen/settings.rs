@@ -8,9 +8,10 @@ use tribunal::trial::what_if::{Argument, Change};
 use super::Model;
 use super::recording::MarkKind;
 
-/// The maximum number of changes that the menu suggests in addition to the verdict's fixes and the scenario's alternatives.
+/// The maximum number of setting changes that the menu suggests, not counting the fixes for a violation and the scenario's
+/// `[[rules]]` alternatives.
 const OFFERED: usize = 5;
-/// The maximum number of keys that are listed as completions.
+/// The maximum number of configuration keys that are listed as completions.
 const LISTED: usize = 5;
 
 /// Returns the value of a setting, given a `--set` key such as `producer.p1.acks`. Returns `None` if no value is known.
@@ -122,8 +123,8 @@ struct SettingCandidate {
 }
 
 impl Model {
-    /// Returns the changes to suggest. The verdict's fixes come first, followed by the scenario's alternatives and the settings that
-    /// are relevant at the cursor.
+    /// Returns the setting changes to suggest. The fixes for a violation come first, followed by the scenario's `[[rules]]`
+    /// alternatives and the settings that are relevant at the cursor.
     pub(super) fn settings_to_try(&self) -> Vec<Change> {
         let Some(scenario) = self.recording.scenario.as_deref() else { return Vec::new() };
         let mut all: Vec<Change> = Vec::new();

@@ -1,6 +1,6 @@
-//! Determines where the arrow keys and playback stop. Both move from one key event to the next and skip the setup and routine
-//! events that `tribunal run` collapses into one line. `⇧→` still stops at every event, and the Story view can expand collapsed
-//! lines.
+//! Determines the steps at which the arrow keys and playback stop. The cursor moves from one key event to the next, skipping the
+//! setup and routine events that `tribunal run` collapses into one line. `⇧→` still stops at every event, and the Story view can
+//! expand collapsed lines.
 
 use tribunal::ids::Step;
 
@@ -49,7 +49,8 @@ impl Model {
         shown.into_iter().chain(stops).max()
     }
 
-    /// Returns the steps that are never skipped: the opening position, the problems and, if the guide is active, the guide's stops.
+    /// Returns the steps that are never skipped: the step at which the UI opened, the steps at which a problem occurs and, if the
+    /// guide is active, the guide's stops.
     fn stops(&self, is_meant: impl Fn(Step) -> bool) -> impl Iterator<Item = Step> {
         let moments = self.recording.guide.moments.iter().map(|moment| moment.step);
         let moments = moments.filter(|_| self.guide.index.is_some()).filter(|step| *step <= self.recording.last());

@@ -1,7 +1,7 @@
 //! Sets up the terminal, runs the event loop and restores the terminal afterward.
 //!
-//! Invariant: the terminal is restored whether the loop ends because of a key, an error, a panic or a signal. Restoring switches to
-//! the main screen, shows the cursor, and disables raw mode and mouse capture.
+//! Invariant: the terminal is restored whether the loop ends because of a key press, an error, a panic or a signal. Restoring the
+//! terminal switches to the main screen, shows the cursor, and disables raw mode and mouse capture.
 
 use std::io::{self, Write, stdout};
 use std::ops::ControlFlow;

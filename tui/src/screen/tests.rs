@@ -192,7 +192,7 @@ fn a_kind_a_step_and_a_time_can_be_gone_to() {
     }
 }
 
-/// Generates an arbitrary key, favoring keys that have bindings.
+/// Generates an arbitrary key press, favoring keys that have bindings.
 fn any_key() -> impl Strategy<Value = PressedKey> {
     let bound: Vec<PressedKey> = keys::BINDINGS.iter().flat_map(|binding| binding.keys).copied().collect();
     prop_oneof![
@@ -203,7 +203,7 @@ fn any_key() -> impl Strategy<Value = PressedKey> {
     ]
 }
 
-/// Generates a key and the terminal size after that key.
+/// Generates a key press and the terminal size after that key press.
 fn any_input() -> impl Strategy<Value = (PressedKey, u16, u16)> {
     (any_key(), 1_u16..=210, 1_u16..=62)
 }
@@ -304,8 +304,8 @@ fn every_glyph_that_a_view_draws_is_in_its_help() {
     }
 }
 
-/// Returns a long run in which two violations are found at early offsets after many more records have been written. At both steps,
-/// the producer receives a response, which is not normally a key event.
+/// Returns a long run with two violations at early offsets, which are found only after many more records have been written. Each
+/// violation is found at a step where the producer receives a response, and such a step is not normally a key event.
 fn broken_early() -> Model {
     let trace = traces::LONG_LOG.clone();
     let finding = |written, offset| {
@@ -325,7 +325,7 @@ fn broken_early() -> Model {
     Model::new(Arc::new(Recording::new(trace, &[], findings)))
 }
 
-/// Returns the steps of the two findings.
+/// Returns the steps of the two violations.
 fn broken_at(model: &Model) -> [Step; 2] {
     [0, 1].map(|index| model.recording.findings[index].step.expect("it has a step"))
 }

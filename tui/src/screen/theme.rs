@@ -12,7 +12,7 @@ use ratatui_core::style::{Color, Modifier, Style};
 pub const TEXT: Color = Color::Rgb(0xD5, 0xDC, 0xE4);
 /// The color of secondary text.
 pub const DIM: Color = Color::Rgb(0x8A, 0x96, 0xA3);
-/// The color of future events and of the rules between panes.
+/// The color of future events and of the separator lines between panes.
 pub const FAINT: Color = Color::Rgb(0x4B, 0x57, 0x64);
 /// The background color of the title bar and the footer.
 pub const BAR: Color = Color::Rgb(0x1C, 0x24, 0x2E);

@@ -242,7 +242,7 @@ pub fn speed_words(speed: i8) -> String {
 pub(crate) fn try_change(model: &mut Model) {
     model.is_playing = false;
     if model.is_future_hidden() {
-        // A second run would reveal most of what the question hides.
+        // Comparing with a second run would reveal most of the events that are hidden until the guide's question is answered.
         model.notice = Some("answer the guide's question first, or press Esc to skip it".to_owned());
         return;
     }

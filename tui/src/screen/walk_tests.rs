@@ -1,4 +1,4 @@
-//! Tests following a record, the Story view, forks and search.
+//! Tests for the record-following mode, the Story view, forks and search.
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
 use std::sync::{Arc, LazyLock};
@@ -149,7 +149,7 @@ fn a_saved_fork_is_the_same_run() {
     {
         assert!(entries.iter().any(|entry| entry.contains(words)), "{words}: {entries:?}");
     }
-    // The second target is the request that carries the record, and its first fault drops the request.
+    // The second fault target in the menu is the produce request, and the first fault for that target drops the request.
     assert!(entries.iter().any(|entry| entry.contains("produce") && entry.ends_with("is lost")), "{entries:?}");
     press(
         &mut model,
@@ -356,7 +356,7 @@ proptest! {
     }
 }
 
-/// The keys that step, search, fork and undo. A newline stands for Enter.
+/// The keyboard shortcuts for stepping, searching, forking and undoing. A newline stands for Enter.
 const KEYS: [char; 26] = [
     'l', 'h', 'L', 'H', '}', '{', ']', '[', '/', 'e', 'f', 'u', 'S', '1', '2', '3', '4', '5', '6', 'v', 'z', 'r', 'g', 'G', 'j',
     '\n',

@@ -1,4 +1,5 @@
-//! The what-if menu, which `f` opens. The menu offers different settings for the whole run and faults to inject after the cursor.
+//! The what-if menu, which the `f` key opens. The menu offers two kinds of changes: settings that apply to the whole run, and
+//! faults to inject after the cursor.
 
 use tribunal::trial::what_if::{self, Change, Target};
 

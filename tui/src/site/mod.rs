@@ -361,7 +361,7 @@ mod tests {
         assert!(moved_page.contains("url=../06-lost-ack.html#why\""), "{moved_page}");
         let table = include_str!("../../../book/src/moved.tsv");
         assert_eq!(moved().count(), table.lines().filter(|line| !line.starts_with('#') && !line.is_empty()).count(), "a tab each");
-        // The test of all links already checks that the headings exist.
+        // A separate test checks all links, including that these headings exist.
         for MovedPage { old, new, anchor } in moved() {
             assert_eq!(tribunal::book::place(old), Some((new, anchor)), "{old}");
             assert_eq!(tribunal::book::page(old).map(|(name, _)| name), Some(new), "{old} leads to no page");

@@ -11,7 +11,7 @@ const GAP: &str = "  ";
 /// A placeholder for a space at which a line must not be broken.
 const FIXED_SPACE: char = '\u{a0}';
 
-/// Renders a page as plain text. The answers to its questions move to the end, because a terminal cannot collapse them.
+/// Renders a page as plain text. The answers to the page's questions are moved to the end, because a terminal cannot collapse them.
 pub(super) fn plain(page: &str) -> String {
     let (mut body, mut answers) = (String::new(), String::new());
     let mut is_answer = false;
@@ -180,7 +180,7 @@ fn without_marks(text: &str) -> String {
                 }
                 None => plain.push('['),
             },
-            // Single asterisks are kept, because the glossary uses them to distinguish two kinds of text.
+            // Single asterisks are kept, because the glossary uses them to separate field names from descriptions.
             '*' if after.starts_with('*') => rest = after.trim_start_matches('*'),
             _ => plain.push(letter),
         }

@@ -11,10 +11,10 @@ use super::results::{Head, line_of, read_line};
 use crate::commands::problem::Problem;
 use crate::commands::stopwatch::Stopwatch;
 
-/// The interval between writes. Each line therefore covers about one second of runs.
+/// The interval between writes to the results file. Each line of the file covers about one second of runs.
 const INTERVAL_US: u64 = 1_000_000;
-/// The maximum length of a line in bytes. The limit allows for one second of runs that each report failures of a few hundred
-/// characters.
+/// The maximum length of a line in bytes. The limit is high enough for one second of results, even if every run reports a failure
+/// message of a few hundred characters.
 const LINE_MAX: u64 = 64 << 20;
 
 /// The file to which a search appends its results.

@@ -155,8 +155,8 @@ impl Explore {
     }
 }
 
-/// Shrinks a failure, writes the result to `file` and returns a message with the command that shows it. Returns `None` for a failed
-/// count expectation, which a smaller run cannot reproduce.
+/// Shrinks a failing run, writes the result to `file` and returns a message with the command that displays the result. Returns
+/// `None` if the failure is an unexpected counter value, which a smaller run cannot reproduce.
 fn write_small(scenario: &Scenario, failure: &Failure, file: &Path) -> Result<Option<String>, Problem> {
     let Ok(small) = failure.shrink(scenario) else { return Ok(None) };
     let folder = file.parent().unwrap_or(Path::new("."));
@@ -170,7 +170,8 @@ fn write_small(scenario: &Scenario, failure: &Failure, file: &Path) -> Result<Op
 #[cfg(unix)]
 pub(super) fn note_interrupts(flag: &Arc<AtomicBool>) -> Result<(), Problem> {
     use signal_hook::consts::SIGINT;
-    // Register the conditional handler first, so that the first signal sees the flag before setting it.
+    // Register the conditional handler first, so that on the first signal it checks the flag before the other handler sets the
+    // flag.
     signal_hook::flag::register_conditional_default(SIGINT, Arc::clone(flag))?;
     signal_hook::flag::register(SIGINT, Arc::clone(flag))?;
     Ok(())

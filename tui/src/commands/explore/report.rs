@@ -30,7 +30,7 @@ pub(crate) struct Report<'a> {
     pub(crate) name: &'a str,
     pub(crate) repeat: &'a Repeat,
     pub(crate) batch: &'a Batch,
-    /// The number of events per second and turns per second, if known.
+    /// The number of events per second and the number of process inputs handled per second, if known.
     pub(crate) rates: Option<(u64, u64)>,
     /// Whether to print the full table of coverage points.
     pub(crate) has_marks: bool,
@@ -65,7 +65,7 @@ impl Report<'_> {
         self.print_losses()
     }
 
-    /// Prints the coverage. A coverage point that no run reached was not tested.
+    /// Prints how many coverage points the runs reached. A coverage point that no run reached is untested.
     fn print_marks(&self) -> Result<(), Problem> {
         let Self { batch, .. } = *self;
         let missing: Vec<_> = batch.unreached().collect();
@@ -85,7 +85,7 @@ impl Report<'_> {
         line(&format!("{head}{never}"))
     }
 
-    /// Prints the losses and other problems that did not fail a run, so that "0 failed" does not hide them.
+    /// Prints any data loss and other problems that did not cause a run to fail, so that "0 failed" does not hide them.
     fn print_losses(&self) -> Result<(), Problem> {
         let Self { batch, repeat, .. } = *self;
         let runs = |runs: u64| format!("{runs} of {}", counted(batch.seeds, "run"));

@@ -55,7 +55,7 @@ pub(crate) fn of_failure(failure: &Failure, repeat: &Repeat) -> Value {
     json!({ "seed": failure.seed, "check": failure.check, "detail": failure.detail, "command": repeat.command(failure.seed) })
 }
 
-/// Converts a batch to a JSON object and adds the entries in `more`. The batch's failures are not included.
+/// Converts the results of a batch of runs to a JSON object and adds the entries in `more`. The batch's failures are not included.
 pub(crate) fn of_batch<const N: usize>(batch: &Batch, repeat: &Repeat, more: [(&str, Value); N]) -> Value {
     let losses = batch.losses.iter().map(
         |loss| json!({ "seed": loss.seed, "records": loss.records, "detail": loss.detail, "command": repeat.command(loss.seed) }),
@@ -76,7 +76,7 @@ pub(crate) fn of_batch<const N: usize>(batch: &Batch, repeat: &Repeat, more: [(&
         "spared_disks": batch.spared.disks,
         "known_faults": known.collect::<Vec<_>>(),
         "coverage": coverage(|mark| mark.label),
-        // This key repeats the coverage numbers under the former names of the coverage points.
+        // The `marks` JSON key repeats the coverage counts under the former names of the coverage points.
         "marks": coverage(|mark| mark.name),
         "events": batch.events,
         "turns": batch.turns,
@@ -88,7 +88,7 @@ pub(crate) fn of_batch<const N: usize>(batch: &Batch, repeat: &Repeat, more: [(&
     object
 }
 
-/// Serializes a batch as one line of a results file.
+/// Serializes the results of a batch of runs as one line of a results file.
 pub(crate) fn line_of(batch: &Batch) -> String {
     let some_counts: Map<_, _> =
         batch.counts.iter().filter(|(_, count)| *count > 0).map(|(name, count)| (name.to_owned(), json!(count))).collect();
@@ -129,7 +129,7 @@ enum StoredKind {
 }
 
 impl StoredKind {
-    /// Returns `None` for the kinds that arise only with services and custom checks, which `explore` does not run.
+    /// Returns `None` for failure kinds that arise only from services and custom checks, because `explore` runs neither.
     fn new(kind: &FailureKind) -> Option<Self> {
         match kind {
             FailureKind::Violation(kind) => Some(Self::Violation(kind.clone())),

@@ -113,7 +113,7 @@ impl StudentCourse {
         self.save()
     }
 
-    /// Writes all of the student's answers to a receipt file.
+    /// Writes all of the student's answers to a single submission file (a receipt).
     pub(super) fn receipt(&self, name: Option<&str>) -> Result<ExitVerdict, Problem> {
         let name = grading::checked_name(name.or(self.progress.salt()).unwrap_or("answers"))?;
         let receipt = Receipt::of(&self.folder, &self.exercises, &self.progress);
@@ -146,7 +146,7 @@ impl StudentCourse {
         self.pass(exercise).map(|()| ExitVerdict::Met)
     }
 
-    /// Returns a one-sentence summary of the shop's results, or `None` if the student has no shop file yet.
+    /// Returns a one-sentence summary of how the student's shop project performs, or `None` if `shop.toml` does not exist yet.
     pub(super) fn shop(&self) -> Option<String> {
         let file = self.folder.join(shop::FILE);
         let text = match folder::read(&file) {
@@ -177,7 +177,7 @@ impl StudentCourse {
         Ok(report)
     }
 
-    /// Returns the passing report for an answer that passed an earlier release's version of the exercise, if there is one.
+    /// If the answer passed the version of this exercise in an earlier release, returns a passing report.
     fn passed_earlier(&self, exercise: &Exercise, file: &Path, text: &str) -> Option<Report> {
         // Only the exact text that passed is eligible, because a changed file is an answer to the current exercise. The first
         // releases did not store a hash of the text.
@@ -219,19 +219,19 @@ impl StudentCourse {
         let mut is_told = false;
         for exercise in self.exercises.clone() {
             let is_passed = self.progress.is_passed(exercise.id);
-            // All shop exercises share one file, so a single error fails all of them, and fixing the error must restore all of
-            // them.
+            // All exercises of the shop project share `shop.toml`. A single error in that file fails every one of these exercises,
+            // so they must all be regraded once the error is fixed.
             let is_shared = exercise.shop.is_some() && self.progress.is_missed(exercise.id);
             let known = self.progress.answer(exercise.id).filter(|_| is_passed || is_shared);
             if known.is_none() || self.mark(&exercise).as_deref().is_none_or(|mark| is_passed && known == Some(mark)) {
                 continue;
             }
             let file = self.folder.join(exercise.file());
-            // Regrading the shop takes many runs, because every shop exercise depends on the changed file, so print a notice first.
+            // Print a notice first, because regrading every exercise that depends on `shop.toml` takes many simulation runs.
             if exercise.shop.is_some() && !std::mem::replace(&mut is_told, true) {
                 eprintln!("{} has changed; regrading the shop exercises", file.display());
             }
-            // An answer that no longer parses fails. A Rust answer keeps its previous result if no compiler is available.
+            // If an answer can no longer be parsed, it fails. A Rust answer keeps its previous result if no compiler is available.
             let is_gradable = exercise.rust.is_none() || rust::is_available();
             let report = graded(&exercise, &file, &folder::read(&file)?, first_seed(self.progress.salt()));
             match report {

@@ -1,5 +1,5 @@
-//! `tribunal learn receipt` and `tribunal learn grade`: writes a student's answers to a receipt, and regrades receipts for a
-//! teacher.
+//! `tribunal learn receipt` writes a student's answers to a submission file, which is called a receipt. A teacher runs
+//! `tribunal learn grade` to grade these files.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -15,8 +15,8 @@ use super::course::graded;
 use crate::commands::problem::Problem;
 use crate::commands::{ExitVerdict, output};
 
-/// Grades every receipt in a directory and prints one line per student. The exit status is 1 if an answer or a receipt cannot be
-/// read, or if a Rust answer cannot be graded because no compiler is available.
+/// Grades every submission file in a directory and prints one line per student. The exit status is 1 if an answer or a submission
+/// file cannot be read, or if a Rust answer cannot be graded because no compiler is available.
 pub(super) fn grade_all(folder: &Path, is_csv: bool) -> Result<ExitVerdict, Problem> {
     let unreadable = |error| Problem::new(output::shown(&format!("cannot read {}: {error}", folder.display())));
     let Receipts { found: files, left_out } = Receipts::find(folder).map_err(unreadable)?;
@@ -84,10 +84,10 @@ impl KnownResults {
     fn passes(&self, exercise: &Exercise, file: &Path, text: &str, first_seed: u64) -> Result<bool, UnreadableAnswer> {
         let story = exercise.scenario().map_err(|_| UnreadableAnswer)?;
         let answer = StudentAnswer::read(exercise, &story, "", text).map_err(|_| UnreadableAnswer)?;
-        // Normalize a shop file, because comments and blank lines do not affect the result.
+        // Normalize `shop.toml`, because comments and blank lines do not affect the result.
         let scenario = answer.scenario.and_then(|text| Some(format!("{:?}", toml::from_str::<toml::Table>(&text).ok()?)));
         let answer = StudentAnswer { because: None, scenario, ..answer };
-        // The goals already contain the numbers for the student's salt. The student's seed range matters only if the answer is a
+        // The goals already contain this student's personalized numbers. The student's seed range matters only if the answer is a
         // seed or Rust code.
         let seed = (exercise.may.seed || exercise.rust.is_some()).then_some(first_seed);
         let key = format!("{} {seed:?} {answer:?} {:?}", exercise.id, exercise.goals);
@@ -98,7 +98,7 @@ impl KnownResults {
     }
 }
 
-/// A student's receipt and its grading results.
+/// A student's submitted answers and their grading results.
 struct Student {
     name: String,
     receipt: Receipt,
@@ -108,7 +108,7 @@ struct Student {
 }
 
 impl Student {
-    /// Reads and grades a receipt. Returns an error message if the receipt cannot be read.
+    /// Reads and grades a submission file. Returns an error message if the file cannot be read.
     fn graded(name: &str, file: &Path, has_compiler: bool, known: &KnownResults) -> Result<Self, String> {
         let receipt = Receipt::read(file)?;
         let exercises = columns(receipt.salt.as_deref());
@@ -161,7 +161,8 @@ impl Student {
 
 /// Returns a student's exercises in the order of the table's columns.
 fn columns(salt: Option<&str>) -> Vec<Exercise> {
-    // The shop exercises come last, so that the other columns keep their positions in teachers' existing spreadsheets.
+    // The exercises of the shop project come last, so that the other columns keep their positions in teachers' existing
+    // spreadsheets.
     let (shop, others): (Vec<_>, Vec<_>) = Exercise::all_for(salt).into_iter().partition(|exercise| exercise.shop.is_some());
     [others, shop].concat()
 }
@@ -186,7 +187,7 @@ pub(super) fn checked_name(name: &str) -> Result<&str, Problem> {
     Err(Problem::with_help(format!("`{}` is not valid in a file name", output::shown(name)), help))
 }
 
-/// Writes a receipt. An existing file is overwritten only if it is also a receipt.
+/// Writes a submission file. An existing file is overwritten only if it is also a submission file.
 pub(super) fn write(file: &Path, receipt: &Receipt) -> Result<(), Problem> {
     let is_ours = matches!(folder::read(file), Err(folder::UnreadableFile::Missing(_))) || Receipt::read(file).is_ok();
     if !is_ours {

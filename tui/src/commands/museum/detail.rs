@@ -1,4 +1,5 @@
-//! Prints one exhibit in detail: its description, the result of each run, its fix and its sources.
+//! Prints one museum exhibit (a reproduced Kafka failure) in detail: its description, the result of each run, its fix and its
+//! sources.
 
 use std::collections::BTreeSet;
 
@@ -67,7 +68,8 @@ fn title(shown: &ShownRule) -> String {
     shown.rule.clone().unwrap_or_else(|| "original".to_owned())
 }
 
-/// Returns a table with one column for each run. The table has one row for each violated check and each expected count.
+/// Returns a table with one column for each run. The table has one row for each violated check and for each counter that has an
+/// expected value.
 fn side_by_side(exhibit: &Exhibit) -> String {
     let broken: BTreeSet<&str> = exhibit.shown.iter().flat_map(|shown| shown.violated()).map(|check| check.name).collect();
     let rows = exhibit.shown.first().map(|shown| shown.outcome.checks.as_slice()).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Runs one exhibit and compares each of its runs with the expectations in the scenario file.
+//! Runs one museum exhibit (a reproduced Kafka failure) and compares each run with the expectations in the scenario file.
 
 use std::ops::{ControlFlow, Range};
 
@@ -15,16 +15,16 @@ use super::super::problem::Problem;
 pub(super) struct Exhibit {
     /// The name of the exhibit's scenario file.
     pub name: &'static str,
-    /// The original scenario, with no alternative applied.
+    /// The original scenario, without the settings of any `[[rules]]` alternative.
     pub scenario: Scenario,
-    /// The original run, followed by one run for each alternative.
+    /// The original run, followed by one run for each alternative in `[[rules]]`.
     pub shown: Vec<ShownRule>,
 }
 
 pub(super) struct ShownRule {
     /// The name of the alternative, or `None` for the original run.
     pub rule: Option<String>,
-    /// The scenario with the alternative applied.
+    /// The scenario with the alternative's settings applied.
     pub scenario: Scenario,
     /// The outcome of the run, including its trace.
     pub outcome: Outcome,
@@ -102,14 +102,15 @@ impl ShownRule {
         self.many.as_ref().map(|many| format!("{what} with {} of {}", many.met, counted(many.seeds, "seed")))
     }
 
-    /// Formats the counts for which the scenario has expectations.
+    /// Formats the counters that have an expected value in the scenario.
     pub(super) fn measured(&self) -> String {
         let expected = self.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
         let count = |spec: &CountSpec| format!("{} {}", spec.count, self.outcome.counts.by_name(&spec.count).unwrap_or(0));
         expected.iter().map(count).collect::<Vec<_>>().join(", ")
     }
 
-    /// Describes the result of an alternative. An alternative may fix only some checks, so other checks can still be violated.
+    /// Describes the result of running with an alternative's settings. These settings may prevent only some violations, so other
+    /// checks can still fail.
     fn rule_result(&self, violated: &[&CheckResult]) -> String {
         if violated.is_empty() {
             return "passed".to_owned();

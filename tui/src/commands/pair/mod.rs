@@ -13,8 +13,8 @@ use tribunal_serve::Advertised;
 use super::problem::Problem;
 use super::source;
 
-/// The default offset between the ports of the first cluster and the second cluster. The offset exceeds the maximum number of
-/// brokers.
+/// The default difference between the port numbers of the first cluster and the second cluster. The difference exceeds the maximum
+/// number of brokers.
 const PORT_STEP: u16 = 100;
 
 /// The port on which a cluster's brokers listen, and the address that they advertise to clients.

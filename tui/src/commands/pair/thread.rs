@@ -1,4 +1,4 @@
-//! Runs a served cluster on a dedicated thread, which executes jobs for the main thread between simulator turns. A command that
+//! Runs a served cluster on a dedicated thread, which executes jobs for the main thread between simulation steps. A command that
 //! waits in one cluster therefore does not block the other cluster's clients.
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the two clusters run concurrently in wall-clock time")]
@@ -112,14 +112,14 @@ where
     Ok([west()?, east()?])
 }
 
-/// Returns a callback that injects each of the scenario's inter-cluster link faults into the other cluster when the fault fires in
-/// this cluster.
+/// Returns a callback that forwards inter-cluster link faults. When such a fault fires in this cluster, the callback injects the
+/// same fault into the other cluster.
 fn pass_on_faults<S: Hosted>(scenario: &Scenario, other: Arc<JobQueue<S>>) -> Box<dyn Fn(FaultIndex) + Send> {
     let faults = scenario.line_faults();
     Box::new(move |fault| {
         if let Some(keys) = faults.get(&fault).cloned() {
-            // The keys are valid for the other cluster, because the parser accepted them for this cluster and both clusters know
-            // both names.
+            // The fault definition is also valid in the other cluster, because it was parsed successfully for this cluster and each
+            // cluster knows the other's name.
             other.push(Some(Box::new(move |state: &mut S| drop(state.live().fault(&keys, None)))));
         }
     })

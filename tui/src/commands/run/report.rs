@@ -112,7 +112,8 @@ impl Report<'_> {
         self.violated().filter_map(|check| check.step).collect()
     }
 
-    /// `explains_defaults` adds a note about a default that differs from Kafka's, for the author of the scenario.
+    /// Prints the scenario's name, description and setup. If `explains_defaults` is set, a note for the scenario's author points
+    /// out any default that differs from Kafka's.
     fn print_heading(&self, explains_defaults: bool) -> Result<(), Problem> {
         let scenario = self.scenario;
         let alternative = scenario.rule().map(|rule| format!(" (alternative `{}`)", rule.name)).unwrap_or_default();
@@ -152,7 +153,7 @@ impl Report<'_> {
         if let Some(cause) = verdict.cause() {
             printer.row(Color::Plain, "  Cause  ", cause)?;
         }
-        // The scenario's own advice applies to the settings in its file.
+        // The fix that the scenario suggests applies only if the command line overrides no settings.
         let advice = Some(&self.scenario.fixed_by).filter(|advice| !advice.is_empty() && self.scenario.settings.is_empty());
         match (verdict.fix(), advice) {
             (Some(fix), _) if fix.is_confirmed => {
@@ -170,7 +171,8 @@ impl Report<'_> {
         verdict.fix_command().map_or(Ok(()), |command| Printer::command(INDENT, &command))
     }
 
-    /// Prints the client summary. `is_loss_explained` omits a loss that the report has already described.
+    /// Prints the client summary. If `is_loss_explained` is set, the summary omits the data loss that the report has already
+    /// described.
     fn print_clients(&self, trace: &Trace, is_loss_explained: bool) -> Result<(), Problem> {
         if let Some(mut summary) = self.outcome.account.clone() {
             let causes: usize = summary.producers.iter().map(|producer| producer.lost.len()).sum();
@@ -261,7 +263,7 @@ impl Report<'_> {
     }
 }
 
-/// Describes the cluster and the seed, followed by the random settings of this seed.
+/// Describes the cluster and the seed, followed by the settings that were chosen randomly for this seed.
 fn setup(scenario: &Scenario, seed: u64, explains_defaults: bool) -> String {
     let cluster = &scenario.cluster;
     let mut parts = vec![counted(cluster.brokers, "broker")];
@@ -289,7 +291,7 @@ fn setup(scenario: &Scenario, seed: u64, explains_defaults: bool) -> String {
     lines.join("\n")
 }
 
-/// Returns the results of a scenario of the kind `measure`: its counts, and how long the partitions of each group had no owner.
+/// Returns the results of a `measure` scenario: its counters, and how long the partitions of each consumer group had no owner.
 fn measurements(scenario: &Scenario, outcome: &Outcome) -> String {
     if scenario.kind != ScenarioKind::Measure {
         return String::new();

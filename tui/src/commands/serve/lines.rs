@@ -20,8 +20,8 @@ pub(super) enum ConsoleLine {
 
 pub(super) struct ConsoleLines {
     lines: Option<Receiver<ConsoleLine>>,
-    /// On a terminal, the channel for the next prompt and its completer. The prompt is sent after the reply to the previous line
-    /// has been printed.
+    /// The channel that carries the next prompt and its tab completer, if the input is a terminal. The prompt is sent after the
+    /// reply to the previous line has been printed.
     prompts: Option<SyncSender<(String, Completer)>>,
     /// The terminal settings from before the first prompt.
     #[cfg(unix)]

@@ -238,7 +238,7 @@ fn print_notes(caller: &Caller, label: &str) -> Result<(), Problem> {
 
 /// Returns the scenario's configuration keys that have no effect on external clients.
 pub(super) fn without_effect(scenario: &Scenario) -> impl Iterator<Item = &String> {
-    // The scenario's clients are not started, so their keys are irrelevant.
+    // The scenario's clients are not started, so their configuration keys are irrelevant.
     let is_of_client = |key: &str| key.starts_with("producer.") || key.starts_with("consumer.");
     scenario.no_effect.iter().filter(move |key| !HOST_KEYS.contains(&key.as_str()) && *key != MECHANISMS_KEY && !is_of_client(key))
 }
@@ -251,14 +251,14 @@ pub(super) fn print_refusals(caller: &Caller) {
     }
 }
 
-/// Opens the terminal UI for the session so far. The UI runs on a separate thread so that clients are still served, and the next
-/// prompt appears when the UI is closed.
+/// Opens the terminal UI on the events that the session has recorded so far. The UI runs on a separate thread so that clients are
+/// still served. The next prompt appears when the UI is closed.
 #[allow(clippy::disallowed_methods, reason = "the terminal UI blocks on keyboard input, which must not block the cluster")]
 fn watch(session: &mut dyn Console, lines: &ConsoleLines) -> Result<(), Problem> {
     let file = std::env::temp_dir().join(format!("tribunal-{}.trace", std::process::id()));
     let saved = session.save_trace(&file);
     let recorded = saved.map_err(Problem::new).and_then(|_| source::open_trace(&file));
-    // The temporary file has been read, or it was never created.
+    // The temporary file is no longer needed, because it has either been read or was never created.
     drop(std::fs::remove_file(&file));
     let (recorded, prompt) = (recorded?, lines.next_prompt(session));
     std::thread::spawn(move || {

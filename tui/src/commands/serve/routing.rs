@@ -1,4 +1,4 @@
-//! Routes each shell command to one or both of two clusters, and rewrites the command for each recipient.
+//! Routes each shell command to the cluster or clusters that it affects, and rewrites the command for each recipient.
 
 use std::path::Path;
 

@@ -47,8 +47,8 @@ impl TwoClusters {
         replied.unwrap_or_else(|_| (refusal(format!("cluster {} has stopped", self.router.name(index))), false))
     }
 
-    /// Sends a line to each of several clusters and combines the replies. If `is_one_enough` is set, errors are omitted unless
-    /// every cluster failed.
+    /// Sends a line to each of several clusters and combines the replies. If `is_one_enough` is set, errors are reported only if
+    /// the command failed in every cluster.
     fn tell_each(
         &self,
         texts: Vec<(usize, String)>,
@@ -64,7 +64,8 @@ impl TwoClusters {
         LineReply { text, is_error: replies.iter().any(|(_, reply)| reply.is_error), next: AfterLine::Continue }
     }
 
-    /// Returns a note that a fault on the link has no traffic to affect yet, and explains how an application uses the link.
+    /// Returns a note saying that no traffic has used the inter-cluster link yet, so the fault has no effect. The note also
+    /// explains how an application can use the link.
     fn note_of_line(&self) -> String {
         let [west, east] = &self.router.names;
         format!(

@@ -16,8 +16,8 @@ pub(super) fn read(text: &str) -> Result<String, String> {
     AnswerSpec::read(&text).map(|_| format!("{cluster}{text}"))
 }
 
-/// Converts a duration to a unit that scenarios accept. The option accepts more unit names than scenarios do, such as `2sec` for
-/// `2s`.
+/// Converts a duration to a unit that scenario files accept. `--response-fault` accepts more unit names than scenario files do,
+/// such as `2sec` for `2s`.
 fn in_units_of_scenarios(text: &str) -> String {
     let (first, rest) = text.split_at(text.find(',').unwrap_or(text.len()));
     let time = first.split_once('=').and_then(|(api, time)| Some((api, humantime::parse_duration(time).ok()?)));

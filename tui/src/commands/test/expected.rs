@@ -11,7 +11,7 @@ use tribunal_serve::application::{Applications, Compared, Contents, Findings};
 use crate::commands::output::in_line;
 use crate::commands::problem::Problem;
 
-/// The maximum number of differing keys that a message lists.
+/// The maximum number of mismatched record keys that a failure message lists.
 const NAMED: usize = 3;
 
 /// The expected number of records in a topic, such as `orders=400`.
@@ -84,7 +84,7 @@ impl Each {
         let Self { from, to } = self;
         let one = if may_repeat { "at least one" } else { "one" };
         let instead = match compared.read {
-            // An empty input topic tests nothing, so it must not pass.
+            // An empty input topic tests nothing, so the expectation must fail.
             0 => Some(format!("{from} has no records, so there is nothing to compare with {to}")),
             _ if compared.is_one_each(may_repeat) => None,
             _ => {
@@ -119,7 +119,7 @@ impl LastValues {
         let text = text.map_err(|error| Problem::new(format!("{name}: {error}")))?;
         let mut values = Contents::new();
         for (number, line) in (1..).zip(text.lines().map(|line| line.trim_end_matches('\r'))).filter(|(_, line)| !line.is_empty()) {
-            // Try a tab first, because Kafka's console consumer prints tabs and a key may contain `=`.
+            // Try a tab as the separator first, because Kafka's console consumer prints tabs and a record key may contain `=`.
             let pair = line.split_once('\t').or_else(|| line.split_once('='));
             let (key, value) = pair.ok_or_else(|| {
                 let help = "each line must be KEY=VALUE, or a key and a value separated by a tab, as printed by \

@@ -152,8 +152,8 @@ impl Allowed {
 /// The time for which the cluster keeps running after the application exits, so that in-flight responses and replication can
 /// complete.
 const SETTLING: Duration = Duration::from_millis(100);
-/// The maximum delay between a trigger event and its fault in a repeated run. The delay is long enough to span several client
-/// calls, but short enough that the application is still running.
+/// The maximum delay between a trigger event and the fault that it triggers, when the test is repeated with `--repeat`. The delay
+/// is long enough to span several client calls, but short enough that the application is still running.
 const LATER_MAX: Duration = Duration::from_millis(200);
 /// The polling interval and the number of attempts when waiting for the remaining clients to disconnect.
 const FAREWELL: (Duration, u32) = (Duration::from_millis(50), 20);
@@ -343,7 +343,7 @@ impl Test {
     }
 
     /// Computes the verdict for one cluster. `copies` contains the results of the expectations that compare this cluster's topics
-    /// with the other cluster.
+    /// with the other cluster's topics.
     fn judge(
         &self,
         under: &mut UnderTest,
@@ -400,7 +400,7 @@ impl Test {
         Told { is_met: report.is_met(), rows, conclusion: report.conclusion(), json: report.json(seed, &notes) }
     }
 
-    /// Writes the `--record` and `--session` files if this is the run to save.
+    /// Writes the `--record` and `--session` files if this repetition of the test is the one that should be saved.
     fn keep(&self, live: &mut Live, round: Round, is_met: bool) -> Result<(), Problem> {
         if !round.may_record || (is_met && !round.is_last) {
             return Ok(());

@@ -34,7 +34,8 @@ pub(super) fn catch_signals() -> Result<Interrupt, Problem> {
     let flag = Interrupt::default();
     #[cfg(unix)]
     for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM, signal_hook::consts::SIGHUP] {
-        // Register the conditional handler first, so that the first signal sees the flag before setting it.
+        // Register the conditional handler first, so that on the first signal it checks the flag before the other handler sets the
+        // flag.
         signal_hook::flag::register_conditional_shutdown(signal, 130, Arc::clone(&flag))?;
         signal_hook::flag::register(signal, Arc::clone(&flag))?;
     }
@@ -116,8 +117,8 @@ fn wait(mut child: Child, limit: Duration, interrupt: &AtomicBool) -> (End, Dura
     (end, began.elapsed())
 }
 
-/// Returns whether Ctrl-C killed the application. While the application is in the foreground, it receives SIGINT instead of the
-/// test.
+/// Returns whether Ctrl-C killed the application. While the application is in the foreground, SIGINT goes to the application and
+/// not to `tribunal test`.
 #[cfg(unix)]
 fn is_interrupted(status: ExitStatus) -> bool {
     use std::os::unix::process::ExitStatusExt as _;

@@ -31,7 +31,7 @@ pub(super) struct Report<'a> {
     pub(super) answers: Vec<HarmedAnswers>,
     /// Each message about a rejected client, with the number of times that it occurred.
     pub(super) refusals: BTreeMap<String, u64>,
-    /// The ACL and password faults that affected no request and no authentication attempt.
+    /// The ACL and password faults that did not affect any request or authentication attempt.
     pub(super) untried: Vec<FaultIndex>,
     pub(super) end: End,
     pub(super) took: Duration,
@@ -51,7 +51,7 @@ impl Report<'_> {
         let unused = (!self.unused().is_empty()).then_some(("unused", "a fault never took effect, so it tested nothing"));
         let is_allowed = |word: &str| self.allowed.iter().any(|allowed| allowed.word() == word);
         let found = self.findings.complaints().into_iter().chain(unused).filter(|(word, _)| !is_allowed(word));
-        // An application that takes its broker addresses from somewhere else has not been tested.
+        // If no client connected, the application probably used other broker addresses, so it has not been tested.
         let idle = (self.findings.clients == 0).then_some(self.never_connected.as_str());
         let cut_short =
             self.is_cut_short.then_some("the run was too long to be checked completely, because its trace reached the size limit");
@@ -187,7 +187,7 @@ impl Report<'_> {
         if reasons.is_empty() { format!("PASSED: {}", self.praise()) } else { format!("FAILED: {}", reasons.join("; ")) }
     }
 
-    /// Returns the report as JSON. Other programs depend on the keys.
+    /// Returns the report as JSON. Other programs depend on the JSON keys.
     pub(super) fn json(&self, seed: u64, notes: &[String]) -> Value {
         let findings = &self.findings;
         let status = if let End::Exited(status) = self.end { status } else { None };

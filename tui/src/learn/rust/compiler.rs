@@ -145,7 +145,7 @@ fn explained(exercise: &Exercise, task: &RustTask, source: StudentText<'_>, mess
     let errors: Vec<Value> = errors.filter(|message| text_of(message, "level") == "error").collect();
     let in_file = |error: &&Value| spans(error).any(|span| text_of(span, "file_name") == exercise.file());
     let Some(error) = errors.iter().find(in_file) else {
-        // The error is in the harness, which calls the function with the starter's signature.
+        // The error is in the test harness, which expects the function to keep the signature from the starter file.
         let is_about_call = errors.iter().any(|error| text_of(&error["code"], "code").starts_with('E'));
         let message = errors.first().map_or(messages.trim(), |error| text_of(error, "message"));
         return if is_about_call {

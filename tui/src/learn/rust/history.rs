@@ -27,7 +27,8 @@ impl History {
         format!("{}{}", length.min(self.len()), events.collect::<String>())
     }
 
-    /// Returns the step of the last of the first `length` events, preceded by the most recent earlier step that involves `offset`.
+    /// Returns up to two steps from the first `length` events. The second step belongs to the last of these events, and the first
+    /// is the most recent earlier step that involves `offset`.
     pub(super) fn steps_to(&self, length: usize, offset: Offset) -> Vec<Step> {
         let mut before = self.events.iter().take(length).rev();
         let last = before.next().map(|(step, ..)| *step);
@@ -112,7 +113,8 @@ fn of_group(event: &Event, known: &mut KnownHistory) -> Option<(Key, Vec<Word>)>
     }
 }
 
-/// Encodes an event as the harness's `SendEvent`. If several applications send the same record, it is attributed to the first.
+/// Encodes an event as the harness's `SendEvent`. If several applications send the same record, the record is attributed to the
+/// first application.
 fn of_application(event: &Event, known: &mut KnownHistory, name: impl Fn(ProcessId) -> String) -> Option<(Key, Vec<Word>)> {
     match &event.fact {
         Fact::Client(ClientFact::SendInvoked { partition, record, .. }) => {

@@ -47,7 +47,7 @@ impl RustTask {
         self.source.as_ref().map(|file| Function::of_library(file, &self.function))
     }
 
-    /// Generates the exercise's starter and solution from the library's source.
+    /// Generates the exercise's starter file and solution from the library's source.
     pub(super) fn complete(&self, exercise: &mut Exercise) {
         if let Some(own) = self.own() {
             exercise.starter = own.starter();

@@ -12,11 +12,12 @@ use super::{Orders, ShopPiece, joined};
 use crate::learn::answer::StudentText;
 use crate::learn::exercise::Exercise;
 
-/// The scenario lists that the shop uses, each with the key that identifies its entries and the name of an entry.
+/// The scenario arrays that `shop.toml` uses. Each tuple holds the array's name, the TOML key that identifies an entry, and the
+/// singular noun for an entry.
 const LISTS: [(&str, &str, &str); 3] =
     [("topics", "name", "topic"), ("producers", "id", "producer"), ("consumers", "id", "consumer")];
 
-/// The faults for the shop's summary run, in which a broker and a consumer crash.
+/// The faults for the run that summarizes the student's shop project: a broker crash and a consumer crash.
 const BAD_DAY: [&str; 2] =
     [r#"at = "5s", crash = "leader(orders-0)", restart-after = "1s""#, r#"at = "7s", crash = "packer-1", restart-after = "1s""#];
 
@@ -27,22 +28,22 @@ pub(in crate::learn) fn read(exercise: &Exercise, file: &str, text: &str) -> Res
     compose(&exercise.starter, file, text, true)
 }
 
-/// Runs the student's current shop with two crashes and returns the outcomes of the orders.
+/// Runs the student's current `shop.toml` with two crashes and returns the outcomes of the customer orders.
 ///
 /// Returns an error if the file is invalid.
 pub fn today(exercises: &[Exercise], file: &str, text: &str) -> Result<Orders, ScenarioError> {
     let last = exercises.iter().rfind(|exercise| exercise.shop.is_some()).map_or("", |exercise| &exercise.starter);
     let mut scenario = Scenario::read(&compose(last, file, text, false)?, file)?;
     for fault in BAD_DAY {
-        // Skip a fault whose target has not been added to the shop yet.
+        // Skip a fault if the student has not added its target to `shop.toml` yet.
         scenario = scenario.with_fault(fault).unwrap_or(scenario);
     }
     let outcome = Trial::of(&scenario).run(scenario.seed);
     Ok(outcome.trace.as_ref().map(Orders::of).unwrap_or_default())
 }
 
-/// Appends the sections from this and earlier exercises that are entirely missing from the file. Returns `None` if no section is
-/// missing or the file is not valid TOML.
+/// Appends any section that this exercise or an earlier exercise adds, if the section is entirely missing from the file. Returns
+/// `None` if no section is missing or the file is not valid TOML.
 #[must_use]
 pub fn grown(text: &str, piece: &ShopPiece) -> Option<String> {
     let own: Table = text.parse().ok()?;

@@ -1,4 +1,4 @@
-//! Determines the outcome of each order in a run of the shop.
+//! Determines the outcome of each customer order in a run of the student's shop project.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,17 +7,17 @@ use tribunal::ids::{Digest, Step};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::Trace;
 
-/// The maximum time between placing and packing an order before the order counts as late.
+/// The maximum time from placing a customer order to packing it. An order that takes longer counts as late.
 const LATE: Duration = Duration::from_secs(3);
 
-/// The name of the producer that takes the orders. The following constants name the consumers, and `packer` is a prefix for several
-/// consumers.
+/// The name of the producer that sends the customer orders. The following constants name the consumers, and `packer` is a prefix
+/// for several consumers.
 const TILL: &str = "till";
 const CLERK: &str = "clerk";
 const PACKER: &str = "packer";
 const POST: &str = "post";
 
-/// The ways in which an order can fail, each with its key in a goal and its description.
+/// The ways in which a customer order can fail, each with the TOML key that goals use for it and a description.
 const MISHAPS: [(&str, &str); 7] = [
     ("refused", "were rejected at the till"),
     ("uncounted", "were accepted but not counted by the clerk"),
@@ -28,7 +28,8 @@ const MISHAPS: [(&str, &str); 7] = [
     ("billed-twice", "were invoiced more than once"),
 ];
 
-/// The orders in a run. Each send by the `till` application counts as one order, even if the record was stored more than once.
+/// The customer orders in a run. Each send by the `till` application counts as one order, even if the record was stored more than
+/// once.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Orders {
     pub taken: u64,
@@ -37,15 +38,15 @@ pub struct Orders {
     staff: BTreeSet<String>,
 }
 
-/// The orders that failed in the same way.
+/// The customer orders that failed in the same way.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Mishaps {
     pub count: u64,
-    /// Up to two steps that show the first such failure.
+    /// Up to two steps that show the first failure of this kind.
     pub steps: Vec<Step>,
 }
 
-/// The history of one order.
+/// The history of one customer order.
 struct ShopOrder {
     taken: (Instant, Step),
     acknowledged: Option<Step>,
@@ -58,7 +59,7 @@ impl Orders {
     pub fn of(trace: &Trace) -> Self {
         let names = trace.names();
         let is = |event: &Event, name| names.process(event.process).starts_with(name);
-        // Orders are keyed by the digest of their key and value, which is unique for each order.
+        // Each customer order is identified by the digest of its record key and value, which is unique.
         let mut orders: BTreeMap<Digest, ShopOrder> = BTreeMap::new();
         // An invoice identifies its order, so duplicate invoices have the same digest. Rereading the same offset does not count as
         // a second invoice.
@@ -128,7 +129,7 @@ impl Orders {
     fn note(&mut self, name: &'static str, steps: &[Step]) {
         let mishaps = self.mishaps.entry(name).or_default();
         mishaps.count += 1;
-        // Orders are visited in digest order, so compare steps to keep the earliest failure.
+        // The customer orders are sorted by digest and not by time, so compare the steps to keep the earliest failure.
         if mishaps.steps.is_empty() || steps < mishaps.steps.as_slice() {
             mishaps.steps = steps.to_vec();
         }
@@ -138,12 +139,13 @@ impl Orders {
         self.staff.iter().any(|name| name.starts_with(who))
     }
 
-    /// Returns each kind of order failure with its key, its occurrences and its description.
+    /// Returns each way in which a customer order can fail, with its TOML key, its occurrences and its description.
     pub(in crate::learn) fn mishaps(&self) -> impl Iterator<Item = (&'static str, Mishaps, &'static str)> + '_ {
         MISHAPS.iter().map(|(name, what)| (*name, self.mishaps.get(name).cloned().unwrap_or_default(), *what))
     }
 
-    /// Returns a one-line summary for the exercise list, covering only the parts that the shop has so far.
+    /// Returns a one-line summary for the exercise list. The summary covers only the components that the student has added to the
+    /// shop so far.
     #[must_use]
     pub fn sentence(&self) -> String {
         let count = |name: &str| self.mishaps.get(name).map_or(0, |mishaps| mishaps.count);

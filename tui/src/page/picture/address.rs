@@ -19,11 +19,12 @@ const CUT: &str = "400ms";
 pub struct PictureChoice {
     /// The name of an embedded scenario, or `None` for the default animation about Bob's order.
     pub story: Option<String>,
-    /// The selected alternative, as the 1-based index of a `[[rules]]` block in the scenario. For Bob's order, alternative 1 is `acks=all`.
+    /// The selected alternative, as the 1-based index of a `[[rules]]` block in the scenario. In the default animation, alternative
+    /// 1 is `acks=all`.
     pub rule: Option<usize>,
     /// Whether the alternative is shown next to the original scenario.
     pub both: bool,
-    /// The replication factor for Bob's order, from 1 to 3.
+    /// The replication factor in the default animation, from 1 to 3.
     pub copies: Option<usize>,
     pub topic: Option<String>,
     /// The 1-based index of the record that the animation follows.

@@ -44,7 +44,7 @@ pub struct PictureReply {
     /// The 0-based index of the followed record.
     pub followed: usize,
     pub left_out: String,
-    /// One animation, or two animations of equal length.
+    /// One animation, or two animations of equal length if two runs are being compared.
     pub futures: Vec<PictureFuture>,
 }
 
@@ -91,7 +91,8 @@ pub fn answer(request: &PictureRequest) -> Result<PictureReply, PageError> {
         futures.truncate(usize::from(choice.both));
         futures.push([as_written, changes.clone()].concat());
     }
-    // Choose the followed records from the unmodified scenario so that they stay the same regardless of the user's changes.
+    // Choose the followed records from the unmodified scenario, so that the user's changes do not affect which records are
+    // followed.
     let original = record(&story)?;
     let focus = focus(&original, &choice)?;
     let run = |settings: &Settings| match settings.is_empty() && choice.strikes.is_empty() {

@@ -21,7 +21,7 @@ fn end(address: &str) -> String {
 fn what_a_reader_strikes_and_switches_changes_the_end() {
     assert_eq!(end("picture"), "Bob’s order is lost, even though it was acknowledged.");
     assert_eq!(end("picture?acks=all"), "Bob’s order is safe on 3 brokers.");
-    // The leader is down or unreachable before Bob orders, so the shop receives no premature acknowledgment.
+    // The leader is down or unreachable before Bob's order is sent, so the producer does not receive a premature acknowledgment.
     assert_eq!(end("picture?crash=b3@1.1s"), "Bob’s order is safe on 3 brokers.");
     assert_eq!(end("picture?cut=p1,b3@1.1s"), "Bob’s order is safe on 3 brokers.");
     assert_eq!(end("picture?crash=b1@1.1s"), "Bob’s order is lost, even though it was acknowledged.");

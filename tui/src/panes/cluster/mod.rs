@@ -130,8 +130,8 @@ struct ClusterRows {
 }
 
 impl ClusterRows {
-    /// Divides `height` rows among the sections. `lines` is the number of rows in the process list, and the first `core` of those
-    /// rows are not clients. `detail` is the number of rows that the detail section requests.
+    /// Divides `height` rows among the sections. `lines` is the number of rows in the process list, and `core` is the number of
+    /// those rows that precede the clients. `detail` is the number of rows that the detail section requests.
     fn choose(height: i32, lines: i32, core: i32, partitions: i32, detail: i32) -> Self {
         let least = 1 + partitions.clamp(1, if height < 12 { 1 } else { (height / 3).max(3) });
         let mut servers = core.min(height - least).max(3);

@@ -102,7 +102,7 @@ impl NetworkCell {
         }
         let is_dead = |process: ProcessId| view.process(process).is_none_or(tribunal::trace::view::ProcessView::is_dead);
         let link = view.link(from, to);
-        // Check for a failed link first, because the link stays down even while one of the two processes is down.
+        // Check for a failed link first, because a link failure remains in effect even while one of the two processes is down.
         let waiting = link.map(|link| link.waiting).filter(|waiting| *waiting > 0);
         if link.is_some_and(|link| link.cuts > 0) {
             let waiting = waiting.map(|waiting| waiting.to_string()).unwrap_or_default();

@@ -122,7 +122,7 @@ fn signed(sign: char, brokers: BrokerSet) -> String {
     brokers.iter().map(|broker| format!("{sign}{}", broker.0)).collect()
 }
 
-/// Appends one piece per replica. The pieces use words if they all fit, and symbols otherwise.
+/// Appends a label for each replica. The labels use words if there is enough room, and symbols otherwise.
 fn beliefs(names: &Names, partition: &PartitionView, grid: PartitionColumns, all: &mut Vec<ClusterPiece>) {
     let left = grid.wall + 2;
     // A deleted replica stays visible until it is removed from the assignment in the metadata.

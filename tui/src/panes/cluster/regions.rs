@@ -109,8 +109,8 @@ fn machine(model: &Model, all: &[ListedServer], process: ProcessId, has_room: bo
     end
 }
 
-/// Returns the most important status of a process. In order of priority, that is a state other than running, the role for the
-/// selected partition, or leadership of the quorum.
+/// Returns the most important status of a process. Any state other than running takes priority, followed by the process's role for
+/// the selected partition and then by quorum leadership.
 fn doing(model: &Model, process: ProcessId) -> Option<(char, &'static str, Style)> {
     if let Some((sign, word)) = state(model.view.process(process)?) {
         return Some((sign, word, if sign == '·' { theme::faint() } else { theme::fault() }));

@@ -28,7 +28,7 @@ enum MemberState {
     External,
     /// The coordinator has removed the member, but the consumer has not found out yet.
     RemovedUnaware,
-    /// The coordinator has a member that no consumer corresponds to.
+    /// The coordinator still lists the member, but no consumer corresponds to it.
     Orphaned,
     Unreachable,
     Paused,
@@ -94,7 +94,8 @@ impl MemberRow {
     }
 }
 
-/// Returns the member rows. Consumers come first, ordered by their letters, followed by members that have no consumer.
+/// Returns the member rows. Consumers come first, sorted by the letter that identifies each consumer. Members that have no consumer
+/// come last.
 pub(super) fn rows(ctx: &GroupContext<'_>, view: &View) -> Vec<MemberRow> {
     let names = &ctx.model.recording.names;
     let mut left: Vec<&MemberView> = ctx.group.members.iter().collect();

@@ -114,7 +114,8 @@ pub(super) fn draw(ctx: &GroupContext<'_>, is_first: bool, rows: usize, pane: &m
             let holdings = vec![Holding { process, from, end: None }];
             cells(ctx, &window, y, from, &OwnedView { partition: owned.partition, holdings }, pane);
         } else if let Some(now) = ctx.group.owned(owned.partition) {
-            // Start at the first assignment. A partition has no owner before that, but no consumer is waiting for it either.
+            // Start at the first assignment. Before then, the partition has no owner, but no consumer is waiting for the partition
+            // either.
             let begin = ctx.group.epochs.first().map_or(ctx.model.now(), |(at, _)| *at);
             cells(ctx, &window, y, begin, now, pane);
         } else {
@@ -237,7 +238,7 @@ fn progress(ctx: &GroupContext<'_>, numbers: &[Number], y: i32, owned: &OwnedVie
     let committed = partition.and_then(|partition| partition.committed_by(&ctx.group.group));
     let reader = partition.zip(now).and_then(|(partition, now)| now.owners().filter_map(|owner| partition.reader(owner)).last());
     let high =
-        // If there is no leader, the highest high watermark of any replica is the best estimate.
+        // If there is no leader, the best estimate is the largest high watermark among the replicas.
         partition.map(|partition| partition.leader().map_or_else(|| partition.committed_end(), |leader| leader.high_watermark));
     let number = |offset: Option<Offset>| offset.map_or_else(|| "-".to_owned(), |offset| offset.to_string());
     let mut end = pane.width() - 1;

@@ -77,7 +77,7 @@ pub(super) fn draw(model: &Model, pane: &mut Pane<'_>) {
     if ids.len() > rows {
         shown.sort_by_key(|id| !model.view.transaction(id).is_some_and(is_open));
     }
-    // If only one row is available, use it for an ID, because the heading already shows the total.
+    // If only one row is available, use it for a transactional ID instead of a count, because the heading already shows the total.
     let own = if ids.len() > rows { (rows - 1).max(1) } else { ids.len() };
     for (y, id) in (FRAME..).zip(shown.iter().take(own)) {
         row(pane, y, &pieces(model, &model.view, id, &grid), &pieces(model, &model.before, id, &grid));

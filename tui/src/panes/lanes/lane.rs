@@ -1,4 +1,5 @@
-//! Draws the lane of one replica, which shows its records, log end offset, high watermark and status.
+//! Draws one replica's lane, which is a horizontal strip that shows the replica's records, log end offset, high watermark and
+//! status.
 
 use ratatui_core::style::{Modifier, Style};
 use tribunal::event::PartitionFacts;
@@ -35,7 +36,7 @@ enum State {
     Removed,
 }
 
-/// Draws a lane that is 1, 2 or 3 rows high. The third row shows only the last stable offset or the log start offset.
+/// Draws a replica's log in 1, 2 or 3 rows. The third row shows only the last stable offset or the log start offset.
 pub(super) fn draw(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, rows: i32, replica: &ReplicaView) {
     name(ctx, pane, y, replica);
     if ctx.scale.pitch == 1 {
@@ -78,7 +79,7 @@ fn name(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaVie
     pane.put_within(x + 1, y, ctx.left - x - 1, role, theme::dim());
 }
 
-/// Returns whether the replica is in the given broker set of the committed metadata.
+/// Returns whether the replica belongs to a set of brokers in the committed metadata, such as the ISR.
 fn is_among(ctx: &LaneContext<'_>, replica: &ReplicaView, set: impl Fn(&PartitionFacts) -> BrokerSet) -> bool {
     let truth = ctx.partition.committed.as_deref();
     replica.broker.0 <= BrokerSet::MAX && truth.is_some_and(|truth| set(truth).contains(replica.broker))
@@ -246,8 +247,8 @@ fn cells(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaVi
 /// Returns whether a record in compact mode is drawn as an epoch label such as `e3`. `last_epoch` is the epoch of the preceding
 /// record.
 fn has_epoch_label(ctx: &LaneContext<'_>, replica: &ReplicaView, cell: &Cell<'_>, last_epoch: Option<LeaderEpoch>) -> bool {
-    // After compaction, the first remaining record may not be the first record of its epoch. Label it anyway if the epoch is
-    // above 0.
+    // After compaction, the first remaining record may not be the first record of its epoch. Label the record anyway if its epoch
+    // is above 0.
     let is_first = last_epoch.is_some() || cell.offset == replica.start || cell.epoch.0 > 0;
     // The label uses the column before the record, which is also where the high watermark and log start symbols are drawn.
     let has_room = cell.offset != replica.high_watermark && (cell.offset != replica.start || replica.start == ctx.scale.from);
@@ -346,7 +347,7 @@ fn glyph(state: State) -> char {
     }
 }
 
-/// Draws the log end offset between the records. If keys are shown, the replica's high watermark is drawn too.
+/// Draws the log end offset as a boundary between cells. If record keys are shown, the replica's high watermark is drawn too.
 fn boundaries(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let scale = &ctx.scale;
     let lead = if is_leader(ctx, replica) { theme::leader() } else { theme::text() };
@@ -445,14 +446,14 @@ fn annotations(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &Rep
             pane.put_left_of(x, y, before, theme::dim());
         }
         let end = ctx.left + scale.boundary(replica.end);
-        // The label must start below a record and end before the numbers.
+        // The label must start below a record and end before the `LEO` and `HW` values.
         if end - x >= 2 && x + 1 + width(after) < numbers_column(pane) && pane.is_blank(x + 1, x + 1 + width(after), y) {
             pane.put(x + 1, y, after, theme::dim());
         }
         return;
     }
-    // Label a follower's own high watermark to the left of the symbol, or else to the right. If neither side has room, draw only
-    // the symbol.
+    // Put the label for a follower's own high watermark to the left of the symbol, or to the right if it does not fit there. If
+    // neither side has room, draw only the symbol.
     let words = format!("own HW {high_watermark} ");
     if pane.is_blank(x - width(&words) - 1, x + 1, y) {
         pane.put_left_of(x, y, &words, theme::dim());

@@ -38,7 +38,7 @@ use scale::{Scale, ScaleInput};
 
 /// The minimum width of the names on the left, in columns.
 const LEFT: i32 = 16;
-/// The width of the numbers on the right, in columns.
+/// The width of the `LEO` and `HW` values on the right, in columns.
 const RIGHT: i32 = 15;
 /// The maximum number of consumer rows.
 const READERS: usize = 6;
@@ -138,14 +138,14 @@ impl LaneContext<'_> {
 #[derive(Clone, Copy)]
 struct KeyFormat<'a> {
     kind: Keys,
-    /// The prefix that all keys share, which cells omit.
+    /// The prefix that all record keys share. The cells omit this prefix.
     prefix: &'a str,
     /// The values of all records that producers sent.
     values: &'a BTreeMap<Digest, Bytes>,
 }
 
 impl KeyFormat<'_> {
-    /// Formats a key in at most `most` characters.
+    /// Formats a record key in at most `most` characters.
     fn text(self, key: &[u8], most: usize) -> String {
         self.kind.words(key.strip_prefix(self.prefix.as_bytes()).unwrap_or(key), most)
     }
@@ -237,7 +237,8 @@ fn preferred_rows_of(model: &Model, shown: &RecordedPartition) -> i32 {
     RowPlan { risks: 2, ..plan }.rows(lanes(&partition, before).count())
 }
 
-/// Returns the number of rows that the selected partition needs for its lanes, their status text, the consumers and the legend.
+/// Returns the number of rows that the selected partition needs for its replicas' logs and status text, its consumers and the
+/// legend.
 #[must_use]
 pub fn minimum_rows(model: &Model) -> i32 {
     let Some(shown) = model.shown() else { return 0 };
@@ -265,7 +266,7 @@ fn draw_both(model: &Model, pane: &mut Pane<'_>) -> bool {
     true
 }
 
-/// Returns the replicas that get a lane. A deleted replica keeps its lane only at the key event that deletes it.
+/// Returns the replicas whose logs are drawn. A deleted replica is still drawn at the step that deletes it, but not afterward.
 fn lanes<'a>(partition: &'a PartitionView, before: Option<&'a PartitionView>) -> impl Iterator<Item = &'a ReplicaView> {
     let was_there = move |broker| before.and_then(|before| before.replica(broker)).is_some_and(|replica| !replica.is_deleted);
     partition.replicas.iter().filter(move |replica| !replica.is_deleted || was_there(replica.broker))
@@ -362,7 +363,7 @@ fn draw_partition(model: &Model, shown: &RecordedPartition, future: Option<&str>
     y += i32::try_from(plan.readers).unwrap_or(0);
     wall(&ctx, pane, (top, y.min(bottom)), plan.lane_rows);
     for (index, risk) in ctx.risks.iter().take(plan.risks).enumerate() {
-        // The last entry may use the remaining rows.
+        // The last at-risk record in the list may use the remaining rows.
         let room = if index + 1 == ctx.risks.len().min(plan.risks) { (bottom - y).clamp(1, 2) } else { 1 };
         y += rows::risk(&ctx, pane, (y, room), risk);
     }
@@ -427,8 +428,8 @@ fn heading(model: &Model, shown: &RecordedPartition, future: Option<&str>, pane:
     pane.heading_styled(0, &title, &right, theme::strong());
 }
 
-/// Draws the leader's high watermark as a line through all lanes. The line uses only blank cells and skips the gaps between words
-/// in a status text.
+/// Draws the leader's high watermark as a vertical line through the logs of all replicas. The line uses only blank cells and skips
+/// the gaps between words in a status text.
 fn wall(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, (top, bottom): (i32, i32), lane_rows: i32) {
     let Some(leader) = ctx.partition.leader() else { return };
     if !ctx.scale.shows_boundary(leader.high_watermark) || ctx.scale.pitch == 1 {

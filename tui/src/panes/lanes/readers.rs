@@ -132,7 +132,7 @@ fn line(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, readings: &[ReaderMa
     for reader in readings.iter().filter_map(|reading| reading.reader).filter(|reader| scale.shows_boundary(reader.position)) {
         pane.glyph(left + scale.boundary(reader.position), y, mark(ctx, reader), style);
     }
-    // If a committed offset equals a position, the committed offset's marker is drawn on top.
+    // If a committed offset equals a consumer's position, the committed offset's marker is drawn on top.
     for committed in readings.iter().filter_map(|reading| reading.committed).filter(|committed| scale.shows_boundary(*committed)) {
         pane.glyph(left + scale.boundary(committed), y, '▲', theme::strong());
     }

@@ -1,4 +1,4 @@
-//! Draws the rows above and below the lanes: offsets, epochs, acknowledgments, records at risk and the legend.
+//! Draws the rows above and below the replicas' logs: offsets, epochs, acknowledgments, records at risk and the legend.
 
 use ratatui_core::style::Style;
 use tribunal::ids::{BrokerId, LeaderEpoch, Offset};
@@ -44,7 +44,7 @@ pub(super) fn ruler(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32) {
         put((scale.centre(*offset) - 1 - (width(&number) - 1) / 2).max(0), &format!("✗{number}"), theme::fault());
     }
     let longest = width(&scale.end.to_string()) + 1;
-    // Use the smallest round interval at which the numbers do not touch.
+    // Use the smallest round interval at which the offset labels do not touch.
     let steps = [1_u64, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 50_000, 100_000, 1_000_000];
     let room = |step: u64| {
         let columns = step / scale.per_column.max(1) * u64::try_from(scale.pitch).unwrap_or(1);
@@ -52,7 +52,7 @@ pub(super) fn ruler(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32) {
     };
     let step = steps.into_iter().find(|step| room(*step)).unwrap_or(10_000_000);
     let mut offset = scale.from.0.div_ceil(step).saturating_mul(step);
-    // The first number may shift right to stay within the lanes.
+    // The first offset label may be shifted right so that it stays within the log area.
     while offset < scale.end.0 {
         let text = offset.to_string();
         put((scale.centre(Offset(offset)) - (width(&text) - 1) / 2).max(0), &text, theme::dim());
@@ -250,7 +250,7 @@ pub(super) fn legend(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32) {
     } else {
         entries.extend([("▴", theme::text(), "replica's HW"), ("◂", theme::text(), "log end")]);
     }
-    // Put the rare symbols first.
+    // List the rare symbols first in the legend.
     let mut entries = [super::readers::legend(ctx), entries].concat();
     entries.dedup();
     let mut x = 3;

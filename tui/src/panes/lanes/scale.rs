@@ -1,9 +1,10 @@
-//! The horizontal scale that all lanes of a partition share. The scale determines the visible offsets and their columns.
+//! The horizontal scale that all replicas of a partition share in the Logs view. The scale determines the visible offsets and their
+//! columns.
 //!
 //! A boundary, such as a high watermark, log end offset or consumer position, is the offset of the *next* record. The boundary is
 //! drawn in the column before that offset's cell.
 //!
-//! Invariant: an offset has the same column in every lane.
+//! Invariant: an offset has the same column in the log of every replica.
 
 use tribunal::ids::Offset;
 
@@ -20,7 +21,7 @@ pub struct Scale {
     pub pitch: i32,
     /// The number of records that share a column. The value exceeds 1 only if the pitch is 1.
     pub per_column: u64,
-    /// Whether the cells are wide enough to show values next to the keys.
+    /// Whether the cells are wide enough to show record values next to the record keys.
     pub has_values: bool,
 }
 
@@ -30,11 +31,11 @@ pub struct ScaleInput {
     pub start: Offset,
     /// The log end offset of the longest log.
     pub end: Offset,
-    /// The width of the longest key, in columns.
+    /// The width of the longest record key, in columns.
     pub key_columns: i32,
-    /// The width of the longest key with its value, in columns.
+    /// The width of the longest record key together with its value, in columns.
     pub value_columns: i32,
-    /// The width of the lanes, in columns.
+    /// The width of the area in which the logs are drawn, in columns.
     pub columns: i32,
     pub zoom: Zoom,
     /// An offset that must be visible, or `None` to show the end of the log.
@@ -89,8 +90,8 @@ impl Scale {
         offset >= self.from && offset <= self.end
     }
 
-    /// Returns the column of the boundary before an offset, relative to the left edge of the lanes. An offset outside the visible
-    /// range maps to the nearest edge.
+    /// Returns the column of the boundary before an offset, relative to the left edge of the log area. An offset outside the
+    /// visible range maps to the nearest edge.
     #[must_use]
     pub fn boundary(&self, offset: Offset) -> i32 {
         let offset = offset.clamp(self.from, self.end);
@@ -115,7 +116,7 @@ impl Scale {
         self.pitch > 2
     }
 
-    /// Returns the width available for a key, in columns.
+    /// Returns the width available for a record key, in columns.
     #[must_use]
     pub fn key_columns(&self) -> i32 {
         self.pitch - 3

@@ -17,13 +17,14 @@ use tribunal::trace::Names;
 use super::index::{MessageIndex, message_at};
 use tribunal::trace::narration::label::{self, LabelContext};
 
-/// The shortest gap between two rows that is shown as a separate row.
+/// The minimum time between two rows for the gap to be shown as a separate pause row.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 /// The number of events that are read per row. A row with more events is split.
 const EVENTS_PER_ROW: usize = 16;
 /// The number of steps before the window that are searched for messages that stay in flight throughout the window.
 const SEARCHED: usize = 256;
-/// The maximum number of columns for in-flight messages on one side of a lane. Any further messages share the last column.
+/// The maximum number of columns for in-flight messages on one side of a process's vertical line. Any further messages share the
+/// last column.
 const SLOTS: usize = 4;
 
 /// The part of a run that a diagram shows.
@@ -38,9 +39,10 @@ pub struct DiagramWindow<'a> {
     /// Whether routine messages are included.
     pub with_routine: bool,
     pub rows: usize,
-    /// The maximum number of lanes.
+    /// The maximum number of lanes (the vertical lines that represent processes).
     pub lanes: usize,
-    /// The number of lanes that still leaves room for labels. The diagram uses more lanes only if more processes are involved.
+    /// The maximum number of process lanes that leaves enough room for labels. The diagram exceeds this number only if more
+    /// processes are involved.
     pub lanes_with_room: usize,
 }
 
@@ -51,7 +53,7 @@ pub struct Diagram {
     pub flights: Vec<DiagramArrow>,
 }
 
-/// The lane of one process, or a lane shared by all processes that do not have their own.
+/// A vertical line in the sequence diagram. The line represents either one process or all processes that have no dedicated line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProcessLane {
     Process(ProcessId),
@@ -88,7 +90,7 @@ pub struct Note {
     pub words: Vec<String>,
 }
 
-/// A message between two lanes. The `sent` and `end` fields are row indexes.
+/// A message between two processes in the diagram. The `sent` and `end` fields are row indexes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiagramArrow {
     pub from: usize,
@@ -100,7 +102,7 @@ pub struct DiagramArrow {
     pub is_lost: bool,
     /// Whether a fault delays the message.
     pub is_late: bool,
-    /// The message's column among the in-flight messages on the same side of the lane, counted outward from the lane.
+    /// The column in which the message is drawn while it is in flight, counted outward from the receiver's vertical line.
     pub slot: usize,
     /// Alternative labels, longest first.
     pub words: Vec<String>,
@@ -204,7 +206,8 @@ impl<'a> DiagramWindow<'a> {
         // Counts the rows of a group, including the pause row before it.
         let rows = |index: usize| 1 + usize::from(index > 0 && at(index).since(at(index - 1)) >= PAUSE_MIN);
         let (mut first, mut end, mut taken) = (now, now + 1, 1);
-        // Fill the past up to its share of the rows, then the future, and then more of the past if rows remain.
+        // Add earlier events until they fill their share of the rows, and then add later events. If rows remain, add more earlier
+        // events.
         for (most, is_past) in [(self.rows * 3 / 5, true), (self.rows, false), (self.rows, true)] {
             loop {
                 let (has_more, cost) = if is_past { (first > 0, rows(first)) } else { (end < groups.len(), rows(end)) };
@@ -227,7 +230,7 @@ impl<'a> DiagramWindow<'a> {
     fn choose_lanes(self, groups: &[EventGroup<'a>]) -> Vec<ProcessLane> {
         let now = groups.iter().position(|group| group.side == Ordering::Equal).unwrap_or(0);
         let mut nearest: Vec<usize> = (0..groups.len()).collect();
-        // Future rows count as twice as far away, because past events matter more.
+        // Rows after the cursor count as twice as far from the cursor, because past events matter more.
         nearest.sort_by_key(|index| if *index > now { (index - now) * 2 } else { now - index });
         let mut taking_part: Vec<ProcessId> = Vec::new();
         for event in nearest.into_iter().filter_map(|index| groups.get(index)).flat_map(|group| &group.events) {
@@ -252,7 +255,8 @@ impl<'a> DiagramWindow<'a> {
         lanes.chain((!folded.is_empty()).then_some(ProcessLane::Others(folded))).collect()
     }
 
-    /// Returns the sort position of a lane. Producers are to the left of the servers, and other clients are to the right.
+    /// Returns the left-to-right position of a process in the diagram. Producers are to the left of the servers, and other clients
+    /// are to the right.
     fn column(self, process: ProcessId) -> u8 {
         match process {
             ProcessId::Client(_) if self.index.is_producer(process) => 0,
@@ -282,7 +286,7 @@ impl<'a> DiagramWindow<'a> {
         let is_local = |event: &&&Event| match &event.fact {
             // The arrows already show the other network events.
             Fact::Network(fact) => matches!(fact, NetworkFact::RequestRefused { .. }),
-            // The high watermark update conveys the same information.
+            // Omit `ProduceCommitted` if the row has a high watermark update, which conveys the same information.
             Fact::Replica(ReplicaFact::ProduceCommitted { .. }) => !advances,
             _ => event.process != ProcessId::World,
         };
@@ -391,7 +395,7 @@ fn index_of(lanes: &[ProcessLane], process: ProcessId) -> Option<usize> {
     })
 }
 
-/// Assigns each message to the free column that is closest to the receiver's lane.
+/// Assigns each in-flight message to the free column that is closest to the receiver's vertical line.
 fn assign_slots(flights: &mut [DiagramArrow]) {
     let mut taken: BTreeMap<(usize, bool, usize), Vec<(usize, usize)>> = BTreeMap::new();
     for flight in flights {

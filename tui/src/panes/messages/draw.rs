@@ -18,20 +18,20 @@ use crate::panes::put::{Pane, distinct, short_time, shortened, width};
 use crate::panes::targets::ClickTarget;
 use crate::screen::theme;
 
-/// The column of the first lane. Timestamps are drawn to its left.
+/// The column of the first process's vertical line. Timestamps are drawn to its left.
 const LEFT: i32 = 12;
-/// The minimum distance between two lanes, in columns.
+/// The minimum distance between the vertical lines of two processes, in columns.
 const DISTANCE_MIN: i32 = 11;
-/// The distance at which most labels fit between two lanes.
+/// The distance at which most labels fit between the vertical lines of two processes.
 const DISTANCE_WITH_ROOM: i32 = 14;
-/// The maximum distance between two lanes. Longer lines are harder to follow.
+/// The maximum distance between the vertical lines of two processes. Longer arrows are harder to follow.
 const DISTANCE_MAX: i32 = 30;
 /// The symbol for a message in flight.
 const WAITING: char = '┊';
-/// The minimum number of columns for labels to the right of the last lane.
+/// The minimum number of columns for labels to the right of the last process.
 const RIGHT: i32 = 10;
 
-/// The horizontal positions of the lanes.
+/// The horizontal positions of the processes in the diagram.
 #[derive(Clone, Copy, Debug)]
 struct LaneColumns {
     distance: i32,
@@ -48,7 +48,7 @@ impl LaneColumns {
     }
 }
 
-/// Returns the number of lanes that fit, and the number that fit with enough room for labels.
+/// Returns the number of processes that fit side by side, and the number that fit with enough room for labels.
 #[must_use]
 pub fn lanes(pane_width: i32) -> (usize, usize) {
     let lanes = |distance: i32| usize::try_from((pane_width - LEFT - RIGHT) / distance + 1).unwrap_or(1).max(2);
@@ -100,7 +100,7 @@ fn columns(diagram: &Diagram, pane: &Pane<'_>) -> LaneColumns {
     LaneColumns::of(i32::try_from(diagram.lanes.len()).unwrap_or(i32::MAX), pane.width())
 }
 
-/// Draws the lane headings. `title` returns the symbol, name, status and style for a process.
+/// Draws a heading above each process's vertical line. `title` returns the symbol, name, status and style for a process.
 pub fn names(diagram: &Diagram, pane: &mut Pane<'_>, y: i32, title: impl Fn(ProcessId) -> LaneTitle) {
     let columns = columns(diagram, pane);
     let titles: Vec<Option<LaneTitle>> = diagram
@@ -120,7 +120,7 @@ pub fn names(diagram: &Diagram, pane: &mut Pane<'_>, y: i32, title: impl Fn(Proc
                     pane.glyph(x - 2, y, *sign, *style);
                 }
                 let end = pane.put(x, y, name, *style);
-                // Leave room for the next lane's symbol, which is drawn before its name.
+                // Leave room for the next process's symbol, which is drawn before its name.
                 let next = titles.get(index + 1).and_then(Option::as_ref).is_some_and(|next| next.sign != ' ');
                 if width(state) < room - (end - x) - i32::from(next) {
                     pane.put(end + 1, y, state, theme::dim());
@@ -133,7 +133,7 @@ pub fn names(diagram: &Diagram, pane: &mut Pane<'_>, y: i32, title: impl Fn(Proc
     }
 }
 
-/// The heading of a lane.
+/// The heading above a process's vertical line.
 pub struct LaneTitle {
     pub sign: char,
     pub name: String,
@@ -232,7 +232,8 @@ fn travel(diagram: &Diagram, pane: &mut Pane<'_>, columns: LaneColumns, flight: 
     }
 }
 
-/// Draws the label of a message that was sent before the window, if the label fits before the bend.
+/// Draws the label of a message that was sent before the first visible row. The label is drawn only if it fits before the bend in
+/// the message's arrow.
 fn arriving_label(pane: &mut Pane<'_>, flight: &DiagramArrow, (bend, way): (i32, i32), y: i32, style: Style) {
     let fitting = flight.words.iter().find(|words| {
         let far = bend - way * (width(words) + 2);
@@ -247,7 +248,8 @@ fn arriving_label(pane: &mut Pane<'_>, flight: &DiagramArrow, (bend, way): (i32,
     }
 }
 
-/// Draws a horizontal line from `from` up to but not including `end`, with a crossing symbol at each lane.
+/// Draws a horizontal line from `from` up to but not including `end`, with a crossing symbol wherever it meets a process's vertical
+/// line.
 fn line_between(pane: &mut Pane<'_>, columns: LaneColumns, (from, end): (i32, i32), y: i32, line: char, style: Style) {
     let way = if from <= end { 1 } else { -1 };
     let mut x = from;
@@ -258,12 +260,12 @@ fn line_between(pane: &mut Pane<'_>, columns: LaneColumns, (from, end): (i32, i3
     }
 }
 
-/// Draws the label of a message between the sender and the next lane.
+/// Draws the label of a message between the sender and the neighboring process.
 fn label(pane: &mut Pane<'_>, columns: LaneColumns, flight: &DiagramArrow, y: i32, style: Style) {
     let (bend, way) = path(columns, flight);
     let from = columns.lane(flight.from);
     let next = from + way * columns.distance;
-    // The label ends before the bend, or before the next lane if the line continues past that lane.
+    // The label ends before the bend in the arrow, or before the neighboring process if the arrow continues past that process.
     let end = if way > 0 { bend.min(next) } else { bend.max(next) };
     let room = (end - from).abs() - 2;
     let late = if flight.is_late { "◷" } else { "" };
@@ -282,7 +284,7 @@ fn fitting(words: &[String], room: i32) -> String {
     fits.cloned().unwrap_or_else(|| shortened(words.last().map_or("", String::as_str), room))
 }
 
-/// Draws the local events of a process as a symbol in its lane with a label next to it.
+/// Draws the local events of a process as a labeled symbol on the process's vertical line.
 fn state(pane: &mut Pane<'_>, columns: LaneColumns, y: i32, side: Ordering, notes: &[Note]) {
     let Some(mark) = notes.iter().map(|note| note.mark).max() else { return };
     let (sign, style) = match mark {
@@ -315,14 +317,14 @@ fn state(pane: &mut Pane<'_>, columns: LaneColumns, y: i32, side: Ordering, note
     } else if let [first, .., last] = notes
         && let (Some(before), Some(after)) = (fit(&first.words, left), fit(&last.words, right))
     {
-        // Put one note on each side of the lane: the cause on the left and its result on the right.
+        // Put the cause to the left of the process's vertical line and the result to the right.
         pane.put_left_of(x - 1, y, &before, style);
         pane.put(from, y, &after, style);
     } else if let Some(last) = notes.last() {
         // Show only the last note, which is the result of the earlier notes. Its label may cover the lines of in-flight messages.
         let edge = pane.width();
         let mut is_free = |x: &i32| pane.is_blank(*x, x + 1, y) || pane.has(*x, y, WAITING);
-        // Start one space after the lane or after a message's arrow.
+        // Start one space after the process's vertical line or after a message's arrow.
         let from = (x + 1..x + columns.distance).find(&mut is_free).map_or(x + columns.distance, |free| free + 1);
         let room = i32::try_from((from..edge).take_while(is_free).count()).unwrap_or(0);
         if room >= 4 {

@@ -87,7 +87,7 @@ fn nothing_after_the_horizon_can_be_seen() {
     let events = &traces::LOST_RECORD.events;
     let names = Names::of(events);
     let whole = MessageIndex::of(events, &names);
-    // A client's lane position depends on whether it is a producer, so start at the first send.
+    // A client's position in the diagram depends on whether it is a producer, so start at the first send.
     let first = events.iter().position(|event| event.fact.name() == "SendInvoked").expect("records are sent");
     for end in first..events.len() {
         let cursor = events[end].step;

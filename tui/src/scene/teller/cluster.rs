@@ -1,4 +1,4 @@
-//! Creates the moments for faults, restarts and leader elections.
+//! Creates the animation steps for faults, restarts and leader elections.
 
 use tribunal::event::{ControllerFact, DiskFault, Event, Fact, FaultFact, ReplicaFact, WorldFact};
 use tribunal::ids::{Incarnation, ProcessId};
@@ -71,7 +71,8 @@ impl Teller<'_> {
             }
             return;
         };
-        // Waiting produces no event, so report a pending send just before the broker goes down.
+        // No event shows that a producer is waiting for an acknowledgment, so add a caption for the pending send just before the
+        // broker goes down.
         let is_alone = |record: &usize| self.has(process, *record) && self.owners(*record) == 1;
         let only: Vec<usize> = self.stored.keys().copied().filter(is_alone).collect();
         let waiting = only.iter().copied().find(|record| matches!(self.sends.get(record), Some(SendState::Open { .. })));

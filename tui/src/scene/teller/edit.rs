@@ -1,4 +1,4 @@
-//! Shortens the list of moments by dropping excess captions and merging routine steps.
+//! Shortens the animation by dropping excess captions and merging routine steps.
 
 use tribunal::trace::narration::caption::{Action, Caption};
 
@@ -7,19 +7,19 @@ use crate::scene::moment::{Act, FLIGHT, Moment, MomentKind};
 
 /// The maximum number of captions before the ending. Few people would watch a longer animation.
 const SENTENCES_MAX: usize = 30;
-/// The number of captions kept before the first record appears and, in a long animation, after the last moment that involves a
-/// record.
+/// The number of captions that are kept before the first record appears. A long animation also keeps this many captions after the
+/// last step that involves a record.
 const AROUND: usize = 3;
 
-/// Returns the shortened list of moments and the number of captions that were dropped.
+/// Returns the shortened list of animation steps and the number of captions that were dropped.
 pub(super) fn edited(mut moments: Vec<Moment>, cast: &Cast, is_all: bool) -> (Vec<Moment>, usize) {
     let left_out = shorten(&mut moments);
     join_usual(&mut moments, cast, is_all);
     (moments, left_out)
 }
 
-/// Drops excess captions and returns their number. A moment without a caption still updates the drawing, so the next caption is
-/// shown with the correct state.
+/// Drops excess captions and returns how many were dropped. An animation step without a caption still updates the drawing, so the
+/// next caption is shown with the correct state.
 fn shorten(moments: &mut [Moment]) -> usize {
     let mut told: Vec<&mut Moment> =
         moments.iter_mut().filter(|moment| !moment.is_silent() && moment.kind != MomentKind::End).collect();
@@ -39,8 +39,8 @@ fn shorten(moments: &mut [Moment]) -> usize {
     count
 }
 
-/// Merges the send, acknowledgment, replication and read of the first record into one moment, unless the animation follows that
-/// record or another event intervenes.
+/// Merges the send, acknowledgment, replication and read of the first record into one animation step. The steps stay separate if
+/// the animation follows that record or another event occurs between them.
 fn join_usual(moments: &mut Vec<Moment>, cast: &Cast, is_all: bool) {
     let Some(start) = moments.iter().position(|moment| moment.kind == MomentKind::Append) else { return };
     let records = moments.get(start).map(|first| first.records.clone()).unwrap_or_default();
@@ -61,8 +61,8 @@ fn join_usual(moments: &mut Vec<Moment>, cast: &Cast, is_all: bool) {
         replicated_by.clone_from(actors);
     }
     for part in parts {
-        // Replication starts when the record reaches the leader, as does an acknowledgment that does not wait for the followers.
-        // Reads and `acks=all` acknowledgments start after replication.
+        // Replication starts when the record reaches the leader. An acknowledgment that does not wait for the followers starts at
+        // the same time. Reads and `acks=all` acknowledgments start after replication.
         let is_early = part.kind == MomentKind::Copy || (part.kind == MomentKind::Answer && !is_all);
         let begin = if is_early { FLIGHT } else { 2 * FLIGHT };
         first.acts.extend(part.acts.into_iter().map(|act| act.later(begin)));

@@ -1,5 +1,5 @@
-//! Creates the final moments, which report the outcome for each record. Outcomes are derived from the logs and the consumers, never
-//! from the scenario's expectations.
+//! Creates the final animation steps, which report the outcome for each record. Outcomes are derived from the logs and the
+//! consumers, never from the scenario's expectations.
 
 use std::collections::BTreeSet;
 

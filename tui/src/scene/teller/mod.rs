@@ -1,7 +1,7 @@
-//! Converts the events of a run into moments. The teller only builds and inspects [`Caption`] values and never depends on their
-//! wording.
+//! Converts the events of a run into animation steps. `Teller` only builds and inspects [`Caption`] values and never depends on
+//! their wording.
 //!
-//! Invariant: a moment captures the state at the time of its event, even though its visual changes are drawn later.
+//! Invariant: an animation step captures the state at the time of its event, even though its visual changes are drawn later.
 
 mod cluster;
 mod edit;
@@ -60,7 +60,7 @@ struct Teller<'a> {
     told: Vec<Moment>,
 }
 
-/// Returns the moments of a run and the number of captions that were dropped.
+/// Returns the animation steps for a run and the number of captions that were dropped.
 pub(super) fn moments(events: &[Event], survey: &Survey, cast: &Cast) -> (Vec<Moment>, usize) {
     let mut teller = Teller {
         cast,
@@ -103,7 +103,7 @@ pub(super) fn moments(events: &[Event], survey: &Survey, cast: &Cast) -> (Vec<Mo
 }
 
 impl Teller<'_> {
-    /// Adds a moment that changes the animation without a caption.
+    /// Adds an animation step that changes the drawing without a caption.
     fn show(&mut self, acts: Vec<Act>) {
         let (actors, records) = (BTreeSet::new(), BTreeSet::new());
         self.told.push(Moment { at: self.now, kind: MomentKind::Other, caption: None, actors, records, acts });
@@ -118,8 +118,8 @@ impl Teller<'_> {
         self.told.push(Moment { at: self.now, kind, caption: Some(caption), actors: BTreeSet::new(), records, acts });
     }
 
-    /// Adds a moment with a [`Caption::Shared`]. If the previous moment has the same action and either the same actor or the same
-    /// records, the two moments are merged.
+    /// Adds an animation step with a [`Caption::Shared`]. If the previous step has the same action and either the same actor or the
+    /// same records, the two steps are merged.
     fn tell(&mut self, kind: MomentKind, actor: Node, records: &[usize], action: Action, acts: Vec<Act>) {
         let mut moment = Moment {
             at: self.now,

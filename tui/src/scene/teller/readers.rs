@@ -1,4 +1,4 @@
-//! Creates the moments in which consumers read and process records, commit offsets and leave their group.
+//! Creates the animation steps in which consumers read and process records, commit offsets and leave their group.
 
 use tribunal::event::{ClientFact, PollFacts, PositionReason};
 use tribunal::ids::Offset;
@@ -8,7 +8,7 @@ use tribunal::trace::narration::caption::{Action, Badge, Caption, CommitOrder};
 use super::{Teller, note, role, rounded};
 use crate::scene::moment::{Act, FLIGHT, Flying, MomentKind, NEXT, Node, Seen, Spot};
 
-/// The delay between sending and processing a record at which the caption mentions the delay.
+/// The minimum delay between sending and processing a record for the caption to mention the delay.
 const LATE: Duration = Duration::from_secs(1);
 
 impl Teller<'_> {
@@ -59,7 +59,7 @@ impl Teller<'_> {
         self.stored.iter().filter(is_open).map(|(record, _)| *record)
     }
 
-    /// Returns whether `counts` has an entry for the record under this consumer or another member of its group.
+    /// Returns whether `counts` has an entry for the record, either for this consumer or for another member of its group.
     fn is_repeat(&self, counts: &std::collections::BTreeMap<(usize, usize), usize>, reader: usize, record: usize) -> bool {
         let group = |reader: usize| self.cast.readers.get(reader).and_then(|process| self.survey.groups.get(process));
         counts.keys().any(|(other, known)| {
@@ -116,7 +116,7 @@ impl Teller<'_> {
         self.tell(MomentKind::Handle, client, &[record], action, vec![note(client, record, badge, 0)]);
     }
 
-    /// Adds a moment for an offset commit, but only if the commit covers one of the animated records.
+    /// Adds an animation step for an offset commit, but only if the commit covers one of the animated records.
     fn commit(&mut self, reader: usize, offset: Offset, is_taken: bool) {
         let passed: Vec<usize> =
             self.uncommitted(reader).filter(|record| self.stored.get(record).is_some_and(|at| *at < offset)).collect();

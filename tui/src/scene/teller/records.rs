@@ -1,4 +1,4 @@
-//! Creates the moments in which records are produced, replicated, acknowledged and removed from logs.
+//! Creates the animation steps in which records are produced, replicated, acknowledged and removed from logs.
 
 use tribunal::event::{Acks, ApiKey, BatchFacts, ClientFact, Event, Fact, LogFact, NetworkFact, TruncationReason, event_at};
 use tribunal::ids::{Offset, ProcessId};
@@ -150,7 +150,8 @@ impl Teller<'_> {
         let source = |_, offset| self.cast.broker(from).map_or(Spot::Controller, |from| self.spot(from, offset));
         let acts = self.arrivals(broker, records, source);
         let ids: Vec<usize> = records.iter().map(|(record, _)| *record).collect();
-        // Say that the record comes from the new leader, because the preceding truncation would otherwise look like data loss.
+        // The caption must say that the record comes from the new leader, because the preceding truncation would otherwise look
+        // like data loss.
         let replaces = matches!(self.last_caption(), Some(Caption::Truncated { kind: Truncation::RedundantCopy, .. }));
         let action = if replaces { Action::ReplicateAgain } else { Action::Replicate };
         self.tell(MomentKind::Copy, Node::Broker(broker), &ids, action, acts);
@@ -169,8 +170,8 @@ impl Teller<'_> {
         self.tell(MomentKind::Answer, Node::Broker(by), &[record], action, acts);
     }
 
-    /// Adds a moment when the network drops a produce request or its response. Only the first failed attempt for each record is
-    /// shown.
+    /// Adds an animation step when the network drops a produce request or its response. Only the first failed attempt for each
+    /// record is shown.
     pub(super) fn read_network(&mut self, process: ProcessId, fact: &NetworkFact, events: &[Event]) {
         let NetworkFact::MessageDropped { sent, to, .. } = fact else { return };
         let Some(Fact::Network(NetworkFact::MessageSent { message, .. })) = event_at(events, *sent).map(|event| &event.fact) else {

@@ -1,4 +1,4 @@
-//! Steps through the guide of the `06-lost-ack` lesson key by key.
+//! Steps through the guide of the `06-lost-ack` lesson, one key press at a time.
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
 use proptest::prelude::*;
