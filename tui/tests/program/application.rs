@@ -1,4 +1,4 @@
-//! `tribunal test`, with an application of few lines.
+//! Tests `tribunal test` with a minimal application.
 
 #![allow(clippy::indexing_slicing, clippy::disallowed_methods, reason = "a test may panic, and waits for a program")]
 
@@ -13,9 +13,10 @@ fn tribunal_test(arguments: &[&str]) -> (Option<i32>, String) {
     (done.status.code(), said)
 }
 
-/// Sends a record until a broker has acknowledged it, as a producer without `enable.idempotence` does. Returns the verdict.
+/// Retries a record until a broker acknowledges it, like a producer without `enable.idempotence`. Returns the exit status and the
+/// verdict.
 fn send_until_acknowledged(arguments: &[&str]) -> (Option<i32>, String) {
-    // Tests run side by side, and each removes its own.
+    // Tests run in parallel, so each test uses a separate file.
     let (process, test) = (std::process::id(), std::thread::current().id());
     let scenario = std::env::temp_dir().join(format!("tribunal-application-{process}-{test:?}.toml"));
     std::fs::write(
@@ -23,7 +24,7 @@ fn send_until_acknowledged(arguments: &[&str]) -> (Option<i32>, String) {
         "name = \"topic\"\nduration = \"1min\"\ncluster = { brokers = 3 }\ntopics = [{ name = \"orders\", replication-factor = 3 }]\n",
     )
     .expect("it can be written");
-    // The command tells the address, and ends when its input does.
+    // The command prints the bootstrap addresses and exits when its input is closed.
     let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
         .arg("test")
         .arg(&scenario)
@@ -37,7 +38,7 @@ fn send_until_acknowledged(arguments: &[&str]) -> (Option<i32>, String) {
     let mut output = BufReader::new(child.stdout.take().expect("its output is a pipe"));
     let mut addresses = String::new();
     if arguments.contains(&"--json") {
-        // Standard output belongs to the verdict.
+        // With `--json`, standard output is reserved for the verdict.
         let errors = child.stderr.as_mut().expect("its errors are a pipe");
         BufReader::new(errors).read_line(&mut addresses).expect("it prints UTF-8");
     } else {
@@ -62,7 +63,7 @@ fn a_lost_answer_makes_a_plain_producer_store_its_record_twice() {
     assert!(status == Some(1) && verdict.contains("NOT MET: records are stored twice"), "{verdict}");
     let (status, verdict) = send_until_acknowledged(&["--answer", "Produce=drop", "--allow", "doubled"]);
     assert!(status == Some(0), "{verdict}");
-    // The faults of other clients do not count.
+    // A fault that targets another client does not fire.
     let (status, verdict) = send_until_acknowledged(&["--answer", "Produce=drop,client=another"]);
     assert!(status == Some(1) && verdict.contains("a fault never happened"), "{verdict}");
 }
@@ -119,7 +120,7 @@ fn the_last_values_of_a_topic_are_those_of_a_file() {
     std::fs::write(&file, "cup\n").expect("it can be written");
     let (status, said) = tribunal_test(&["--expect", &format!("orders={file}"), "--", "true"]);
     assert!(status == Some(2) && said.contains(":1: there is no value for `cup`"), "{said}");
-    // What the command reads is not replaced.
+    // `--record` must not overwrite a file that the command reads.
     let (status, said) = tribunal_test(&["--record", &file, "--", "cat", &file]);
     assert!(status == Some(2) && said.contains("is read by the test, and would be replaced"), "{said}");
     drop(std::fs::remove_file(&file));
@@ -136,7 +137,7 @@ fn an_interrupted_test_ends_its_command_and_keeps_the_run() {
     output.read_line(&mut String::new()).expect("it prints UTF-8");
     let sent = Command::new("kill").args(["-TERM", &child.id().to_string()]).status();
     assert!(sent.expect("there is kill").success());
-    // The output ends when each process that the command has started has ended.
+    // The output pipe closes only after every process that the command started has exited.
     let mut verdict = String::new();
     output.read_to_string(&mut verdict).expect("it prints UTF-8");
     assert!(child.wait().expect("it ends").code() == Some(1) && verdict.contains("the test was interrupted"), "{verdict}");

@@ -1,6 +1,6 @@
-//! The binary in a real pseudo-terminal: keys, resizing, and a terminal that is restored at the end.
+//! Tests the binary in a real pseudo-terminal: key presses, resizing, and restoring the terminal on exit.
 //!
-//! Every wait polls for what must appear, with a limit: a fixed pause would be too short on a busy machine.
+//! The tests poll for the expected output until a timeout, because a fixed delay would be too short on a busy machine.
 
 #![allow(
     clippy::disallowed_types,
@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use portable_pty::{Child, CommandBuilder, MasterPty, PtySize, native_pty_system};
 
-/// Only a program that hangs takes so long, however slow and busy the machine is.
+/// The timeout for each wait. Even on a slow, busy machine, only a program that hangs takes this long.
 const PATIENCE: Duration = Duration::from_secs(180);
 
 struct Terminal {

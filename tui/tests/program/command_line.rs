@@ -1,4 +1,4 @@
-//! The command line: exit statuses, messages, and files.
+//! Tests the exit statuses, messages and output files of the command-line interface.
 
 #![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
 
@@ -23,7 +23,7 @@ fn scratch(name: &str) -> PathBuf {
     folder
 }
 
-/// Runs a scenario. Returns the exit status and the output.
+/// Writes a scenario to a file and runs it. Returns the exit status and the output.
 fn run_text(name: &str, text: impl AsRef<[u8]>) -> (i32, String) {
     let path = scratch("bad").join(name);
     std::fs::write(&path, text).expect("the scratch folder can be written");
@@ -181,7 +181,7 @@ fn metrics_are_written_as_a_table() {
     assert_eq!(status(&run), 0, "{}", printed(&run));
     let table = std::fs::read_to_string(&file).expect("it was written");
     assert!(table.starts_with("time_ms,process,metric,attribute,value\n"), "{table}");
-    // b1 leads alone until the others have returned.
+    // b1 is the only in-sync replica until the other brokers rejoin the ISR.
     let row = "\n2300.000,\"b1\",\"kafka.server:type=ReplicaManager,name=UnderReplicatedPartitions\",Value,1\n";
     assert!(table.contains(row), "{table}");
     let refused = tribunal(&["run", "06-lost-ack", "--quiet", "--metrics", "/no/such/folder/x.csv"]);
@@ -326,10 +326,10 @@ fn a_disk_is_dumped_as_it_lies_there_at_a_step() {
     ] {
         assert!(text.contains(expected), "{expected}\n{text}");
     }
-    // The other replicas never had record 1.
+    // The followers never replicated offset 1.
     let other = tribunal(&["dump", "06-lost-ack", "--at", "1.284s", "--log", "orders-0@b1"]);
     assert!(!printed(&other).contains("offset: 1 "), "{}", printed(&other));
-    // What was truncated is gone from the disk at the end, and what the new leader has lies there.
+    // By the end of the run, b3 has truncated the record from its disk to match the new leader.
     let later = tribunal(&["dump", "06-lost-ack", "--at", "3.9s", "--log", "orders-0@b3"]);
     assert!(!printed(&later).contains("key: E payload: 5"), "{}", printed(&later));
 }
@@ -431,7 +431,7 @@ fn the_book_is_written_as_web_pages() {
     assert_eq!((status(&output), printed(&output)), (0, format!("The book is in {}\n", page.display())));
     let text = std::fs::read_to_string(page).expect("the page was written");
     assert!(text.contains("<h2 id=\"the-run\">The run</h2>"), "{text}");
-    // A file is where the folder should be.
+    // The output path is a file instead of a directory.
     let output = tribunal(&["book", "--html", &folder.join("book.css").to_string_lossy()]);
     assert_eq!(status(&output), 2, "{}", printed(&output));
 }
@@ -481,7 +481,7 @@ fn a_recording_without_frames_or_a_place_to_write_is_refused() {
     let refused = |arguments: &[&str], words: &str| {
         let output = tribunal(&[&["export", "06-lost-ack"], arguments].concat());
         assert_eq!(status(&output), 2, "{}", printed(&output));
-        // A long message is broken into lines.
+        // Long messages are wrapped, so join the lines before comparing.
         let text = printed(&output).split_whitespace().filter(|word| *word != "│").collect::<Vec<_>>().join(" ");
         assert!(text.contains(words), "{arguments:?}: {text}");
     };
@@ -525,7 +525,7 @@ fn results_of_several_machines_are_joined() {
         assert_eq!(status(&output), 0, "{}", printed(&output));
     };
     part("0/2", &first);
-    // One part is missing: nobody may take that for a search without failures.
+    // One shard is missing, so the result must not look like a search without failures.
     let alone = tribunal(&["merge", &first]);
     assert_eq!(status(&alone), 1);
     assert!(printed(&alone).contains("3 seeds of 6 did not run: 1, 3, 5"), "{}", printed(&alone));
@@ -540,7 +540,7 @@ fn results_of_several_machines_are_joined() {
     }
     assert_eq!(joined["missing"], 0);
 
-    // The same file twice counts once, and other runs are refused.
+    // A file that is passed twice counts once, and results from a different scenario are rejected.
     let twice = tribunal(&["merge", &first, &second, &first]);
     assert!(printed(&twice).contains("count once") && printed(&twice).contains("6 seeds"), "{}", printed(&twice));
     let other = path("other.jsonl");
@@ -558,14 +558,14 @@ fn a_search_goes_on_where_it_was_killed() {
     let search = || tribunal(&["explore", "06-lost-ack", "--seeds", "0..4", "--results", &path]);
     assert_eq!(status(&search()), 0);
     let text = std::fs::read_to_string(&file).expect("it was written");
-    // The last line was cut off in the middle.
+    // Simulate a search that was killed while it was writing the last line.
     std::fs::write(&file, &text[..text.len() - 20]).expect("it can be written");
     let merged = tribunal(&["merge", &path]);
     assert!(printed(&merged).contains("is not whole") && status(&merged) == 1, "{}", printed(&merged));
     let again = search();
     assert!(printed(&again).contains("4 seeds, 0 failed"), "{}", printed(&again));
     assert_eq!(status(&tribunal(&["merge", &path])), 0);
-    // Done already: nothing runs, and nothing is lost.
+    // The search is already complete, so no seed runs again and the results are kept.
     assert!(printed(&search()).contains("4 seeds, 0 failed"));
     let refused = tribunal(&["explore", "08-cut-leader", "--seeds", "0..4", "--results", &path]);
     assert!(status(&refused) == 2 && printed(&refused).contains("another search"), "{}", printed(&refused));

@@ -1,4 +1,4 @@
-//! `run --history`, `check FILE.edn` and `export --format perfetto`: exit statuses, messages and files.
+//! Tests the exit statuses, messages and output files of `run --history`, `check FILE.edn` and `export --format perfetto`.
 
 #![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
 
@@ -8,7 +8,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// The exit status, what was printed, and the messages.
+/// Runs the program. Returns the exit status, standard output and standard error.
 fn tribunal(arguments: &[&str]) -> (Option<i32>, String, String) {
     let output =
         Command::new(env!("CARGO_BIN_EXE_tribunal")).args(arguments).env("NO_COLOR", "1").output().expect("the binary was built");
@@ -16,7 +16,7 @@ fn tribunal(arguments: &[&str]) -> (Option<i32>, String, String) {
     (output.status.code(), text(&output.stdout), text(&output.stderr))
 }
 
-/// The path of a new file with this text.
+/// Writes `text` to a scratch file and returns the file's path.
 fn file(name: &str, text: &str) -> String {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("histories");
     std::fs::create_dir_all(&folder).expect("the target folder can be written");
@@ -80,7 +80,7 @@ fn a_broken_history_is_judged_up_to_the_line_that_is_named() {
     assert!(status == Some(2) && message.contains("--ww-deps is for histories"), "{message}");
 }
 
-/// The device stands for a disk without space.
+/// Writing to `/dev/full` simulates a full disk.
 #[cfg(target_os = "linux")]
 #[test]
 fn a_full_disk_does_not_take_away_the_verdict() {
@@ -99,7 +99,7 @@ fn a_trace_for_perfetto_keeps_to_its_format() {
     let rows = trace["traceEvents"].as_array().expect("a list of events");
     let of_phase = |phase: &'static str| rows.iter().filter(move |row| row["ph"] == phase);
 
-    // Slices of one track do not overlap, and every track has a name.
+    // Slices on the same track do not overlap, and every track has a name.
     let named: BTreeSet<u64> =
         of_phase("M").filter(|row| row["name"] == "thread_name").filter_map(|row| row["tid"].as_u64()).collect();
     let mut ends: BTreeMap<u64, u64> = BTreeMap::new();

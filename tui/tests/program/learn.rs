@@ -1,5 +1,5 @@
-//! The exercises: each reference solution passes, each starter and each answer that is known to be wrong fails with its words, and nothing
-//! that a student writes breaks anything else.
+//! Tests the exercises. Every reference solution must pass, and every starter file and known wrong answer must fail with the
+//! expected message. Invalid input from a student must not damage other files or the saved progress.
 
 use std::fs;
 use std::ops::ControlFlow;
@@ -22,17 +22,17 @@ fn graded_from(exercise: &Exercise, answer: &str, first_seed: u64) -> Result<Rep
 
 fn printed(exercise: &Exercise, answer: &str) -> (bool, String) {
     let report = graded(exercise, answer).unwrap_or_else(|mistake| panic!("{}: {mistake}\n{answer}", exercise.id));
-    // Words are looked for without regard to where lines are broken.
+    // Join the lines so that expected phrases match regardless of wrapping.
     let text = text::report(exercise, &report).split_whitespace().collect::<Vec<_>>().join(" ");
     (report.is_passed(), text)
 }
 
 #[test]
 fn every_solution_passes_and_every_starter_fails_with_its_words() {
-    // A third of them, in a debug build. `.ci/run` tries all.
+    // By default, only a third of the exercises run, because a debug build is slow. `.ci/run` runs all of them.
     let all: Vec<_> = Exercise::all().into_iter().step_by(if is_thorough() { 1 } else { 3 }).collect();
     let count = u64::try_from(all.len()).expect("there are a few");
-    // On all cores, since each exercise is a few dozen runs.
+    // Use all cores, because grading one exercise takes a few dozen runs.
     let test = |index| all.get(usize::try_from(index).expect("there are a few")).map(solution_and_wrong_answers);
     explore(&Plan::of(0..count), test, |_, _| ControlFlow::Continue(()));
 }
@@ -46,7 +46,7 @@ fn solution_and_wrong_answers(exercise: &Exercise) {
     for words in &exercise.starter_fails {
         assert!(text.contains(words), "{}: the starter fails without `{words}`:\n{text}", exercise.id);
     }
-    // Each answer in Rust takes two runs of the compiler. `.ci/run` tries all of them.
+    // Each Rust answer needs two compiler runs, so only `.ci/run` tests all wrong answers.
     let is_quick = exercise.rust.is_some() && !is_thorough();
     for wrong in exercise.wrong.iter().take(if is_quick { 1 } else { usize::MAX }) {
         let (is_passed, text) = printed(exercise, &wrong.answer);
@@ -71,13 +71,13 @@ fn solutions_pass_with_other_seeds() {
 #[test]
 fn a_salt_gives_other_numbers_and_a_neighbour_s_answer_does_not_pass() {
     let of = |salt| Exercise::all_for(salt).into_iter().filter(|exercise| !exercise.numbers.is_empty());
-    // They have the first, the second and the third row.
+    // These three salts select the first, second and third row of each exercise's numbers.
     let (common, bob, carol): (Vec<_>, Vec<_>, Vec<_>) =
         (of(None).collect(), of(Some("bob")).collect(), of(Some("carol")).collect());
     assert!(common.len() >= 3, "some exercises have numbers");
     for ((common, bob), carol) in common.iter().zip(&bob).zip(&carol) {
         assert!(!common.task.contains('@') && common.task != bob.task && common.task != carol.task && bob.task != carol.task);
-        // A debug build takes a minute for all of them. `.ci/run` tries them.
+        // Grading all of these exercises takes a minute in a debug build, so only `.ci/run` grades them.
         if is_thorough() {
             solution_and_wrong_answers(bob);
             solution_and_wrong_answers(carol);
@@ -88,7 +88,7 @@ fn a_salt_gives_other_numbers_and_a_neighbour_s_answer_does_not_pass() {
     }
 }
 
-/// The time in its solution is near a limit, which the latencies of some seeds pass.
+/// The time in the solution of `05-how-late` is close to a limit that the network latency exceeds with some seeds.
 #[test]
 fn a_solution_passes_with_every_salt() {
     let all = Exercise::all();
@@ -138,7 +138,7 @@ fn a_mistake_has_its_place_and_a_suggestion() {
     }
 }
 
-/// What an answer in Rust may not do is said at its place, and in the words of the course.
+/// An error in a Rust answer is reported at the correct line, with an explanation that is written for students.
 #[test]
 fn an_answer_in_rust_that_does_not_compile_says_where_and_why() {
     let all = Exercise::all();
@@ -159,7 +159,7 @@ fn an_answer_in_rust_that_does_not_compile_says_where_and_why() {
     }
 }
 
-/// A folder of a student, which is removed at the end.
+/// A student's working directory, which is removed on drop.
 struct Student(PathBuf);
 
 impl Student {
@@ -182,7 +182,7 @@ impl Student {
         fs::read_to_string(self.path(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
     }
 
-    /// Runs `tribunal learn` in the folder. Returns its exit status, and what it printed.
+    /// Runs `tribunal learn` in the student's directory. Returns the exit status and the output.
     fn learn(&self, arguments: &[&str]) -> (i32, String) {
         let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
         program.arg("learn").args(arguments).current_dir(&self.0).env("LANG", "C.UTF-8").env("NO_COLOR", "1");
@@ -294,7 +294,7 @@ fn a_function_in_rust_that_loses_a_record_leaves_its_run_for_the_screen() {
     let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
     let shown = program.args(["watch", "06-high-watermark.trace", "--snapshot", "80x24"]).current_dir(&student.0).output();
     assert!(shown.expect("the binary was built").status.success(), "the saved run opens");
-    // A receipt has the code as text, and a teacher runs it again.
+    // A receipt contains the source code, which the teacher's grader compiles and runs again.
     assert_eq!(student.learn(&["receipt", "alice"]).0, 0);
     let (status, table) = student.learn(&["grade", ".", "--csv"]);
     let rows = table.lines().filter(|line| !line.starts_with("left out")).count();
@@ -320,7 +320,7 @@ fn a_teacher_grades_receipts_again() {
     student.write("01-how-long.toml", "set = ");
     assert_eq!(student.learn(&["receipt", "alice"]).0, 0);
     assert_eq!(student.learn(&["receipt", "../alice"]).0, 2, "a receipt stays in the folder");
-    // What a receipt says of itself does not count.
+    // The grader ignores any result that a receipt claims and grades the answers again.
     student.write("bob.receipt.toml", "version = \"0\"\n[answers]\n06-durable = \"\"\"set = {}\"\"\"\n");
     let (status, table) = student.learn(&["grade", ".", "--csv"]);
     assert_eq!(status, 1, "an answer cannot be read: {table}");
@@ -361,7 +361,7 @@ fn receipts_are_found_as_students_send_them() {
     assert!(table.contains("left out, since these are no receipts: notes.txt"), "{table}");
 }
 
-/// An answer that was changed after it had passed is graded again before anything is said of it.
+/// If an answer changes after it has passed, it is graded again before its status is shown.
 #[test]
 fn a_spoiled_answer_is_no_longer_passed() {
     let student = Student::new("spoiled");
@@ -377,7 +377,8 @@ fn a_spoiled_answer_is_no_longer_passed() {
     assert!(state().is_some_and(|line| line.starts_with("passed")));
 }
 
-/// Some exercises ask something else than earlier releases did. Whoever passed then has passed, in the folder and in a receipt.
+/// Some exercises have changed since earlier releases. An answer that passed in an earlier release still counts, both in the
+/// student's directory and in a receipt.
 #[test]
 fn an_answer_that_passed_in_an_earlier_release_still_counts() {
     for (course, version) in [(1, "0.1.0"), (2, "0.1.0+course.2")] {
@@ -385,13 +386,14 @@ fn an_answer_that_passed_in_an_earlier_release_still_counts() {
         let asked = all.iter().flat_map(Exercise::earlier).filter(|(last, _)| *last == course);
         let mut earlier: Vec<_> = asked.map(|(_, exercise)| exercise).collect();
         assert!(earlier.len() >= 3, "course {course} asked {} exercises in another way", earlier.len());
-        // The others are some hundred runs. `.ci/run` tries all.
+        // The remaining exercises take several hundred runs, so only `.ci/run` tests them.
         earlier.retain(|exercise| is_thorough() || ["08-patience", "12-gone-home"].contains(&exercise.id));
         passes_as_then(&earlier, course, version);
     }
 }
 
-/// `earlier`: exercises as a course asked them, whose solutions miss a goal of today.
+/// Checks that the solutions of `earlier` still count. `earlier` holds exercises from an earlier version of the course, whose
+/// solutions fail a current goal.
 fn passes_as_then(earlier: &[Exercise], course: u32, version: &str) {
     let count = earlier.len();
     let (student, newcomer) = (Student::new(&format!("earlier-{course}")), Student::new(&format!("newcomer-{course}")));
@@ -434,7 +436,7 @@ fn a_shop_grows_and_keeps_what_its_owner_wrote() {
     assert!(grown.starts_with(&mine) && grown.contains("id = \"packer\""), "{grown}");
     student.learn(&["next", "shop"]);
     assert_eq!(student.read("shop.toml"), grown, "it grows once");
-    // The day is given. A shop with one customer an hour is graded with all of them.
+    // The grader supplies the workload, so lowering the shop's order rate does not make the exercise easier.
     student.write("shop.toml", grown.replace("rate = 20", "rate = 0.1"));
     let (status, text) = student.learn(&["check", "shop"]);
     assert!(status == 1 && text.contains("were packed more than 3 s late"), "{text}");
@@ -447,7 +449,7 @@ fn a_shop_grows_and_keeps_what_its_owner_wrote() {
     assert!(student.learn(&[]).1.contains("passed  01-shop-office"), "a slip that is mended spoils nothing");
 }
 
-/// What was built in one chapter is not spoiled by the right answers of those after it.
+/// The solutions of later chapters do not break the goals of earlier chapters.
 #[test]
 fn the_finished_shop_reaches_the_goals_of_all_its_pieces() {
     let pieces: Vec<_> = Exercise::all().into_iter().filter(|exercise| exercise.shop.is_some()).collect();

@@ -1,6 +1,6 @@
-//! The program as its users meet it: command line, prompt, terminal, page, exercises and book.
+//! End-to-end tests of the command line, the shell, the terminal UI, the web page, the exercises and the book.
 //!
-//! One program, because cargo links each on its own and runs them one after another.
+//! The tests share one binary because Cargo links each test binary separately and runs the binaries sequentially.
 
 mod application;
 mod binary;

@@ -1,4 +1,4 @@
-//! `tribunal open` as a browser sees it, over HTTP.
+//! Tests `tribunal open` by sending the HTTP requests that a browser would send.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
@@ -6,9 +6,9 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 
 struct Program {
     child: Child,
-    /// Stays open: the program ends when nobody reads what it prints.
+    /// Keeps the pipe open, because the program exits when its standard output is closed.
     _output: BufReader<ChildStdout>,
-    /// `127.0.0.1:PORT`
+    /// The server's address, in the form `127.0.0.1:PORT`.
     host: String,
     fragment: String,
 }
@@ -25,12 +25,12 @@ impl Program {
         Self { child, _output: output, host: host.to_owned(), fragment: fragment.to_owned() }
     }
 
-    /// The answer to a request, with its head.
+    /// Sends a request and returns the response, including its status line and headers.
     fn answer(&self, line: &str, headers: &[(&str, &str)], body: &str) -> String {
         let mut stream = TcpStream::connect(&self.host).expect("it listens");
         let headers: String = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
         let length = body.len();
-        // It may refuse a long body before it has read it.
+        // The write can fail, because the server may reject a large body without reading it.
         let _ = write!(stream, "{line} HTTP/1.1\r\n{headers}Connection: close\r\nContent-Length: {length}\r\n\r\n{body}");
         let mut answer = Vec::new();
         let _ = stream.read_to_end(&mut answer);

@@ -1,4 +1,4 @@
-//! What `tribunal run` and the screen say about regions.
+//! Tests how `tribunal run` and the terminal UI report on regions.
 
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
@@ -17,8 +17,9 @@ fn distances(arguments: &[&str]) -> Value {
     told["distances"].clone()
 }
 
-/// The medians of Apache Kafka 4.3.0 in ms: three brokers on machines of their own, whose links delay each packet, and a Java producer with
-/// its defaults beside the first. Each row has the replicas, the time between two records in ms, and their number.
+/// Median produce latencies measured on Apache Kafka 4.3.0. Three brokers ran on separate machines whose links delayed every
+/// packet, and a Java producer with default settings ran next to the first broker. Each row holds the replicas, the interval
+/// between records in ms, the record count and the median latency in ms.
 const MEASURED: [(&str, u64, u64, u64); 5] = [
     ("[1, 2, 3]", 1_000, 31, 225),
     ("[1, 3]", 1_000, 31, 114),

@@ -1,4 +1,5 @@
-//! `tribunal serve` with a client of its own, which speaks Kafka's protocol over a socket. `.ci/clients` runs the public clients.
+//! Tests `tribunal serve` with a minimal client that speaks the Kafka protocol over TCP. `.ci/clients` tests the public Kafka
+//! clients.
 
 #![allow(clippy::indexing_slicing, clippy::disallowed_methods, reason = "a test may panic, and waits for a program")]
 
@@ -16,7 +17,7 @@ use tribunal_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic, M
 use tribunal_wire::messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
 use tribunal_wire::{Reader, Uuid, Version, Wire};
 
-/// A served cluster, which ends with the test.
+/// A running `tribunal serve` process, which is killed on drop.
 struct Served {
     child: Child,
     output: BufReader<ChildStdout>,
@@ -43,7 +44,7 @@ impl Served {
         Self { addresses: addresses.split(',').map(str::to_owned).collect(), child, output }
     }
 
-    /// Runs a line of the prompt, and returns the first line of the reply.
+    /// Runs a shell command and returns the first line of its output.
     fn command(&mut self, line: &str) -> String {
         writeln!(self.child.stdin.as_mut().expect("its input is a pipe"), "{line}").expect("it reads");
         next_line(&mut self.output)
@@ -56,7 +57,7 @@ impl Served {
 
 impl Drop for Served {
     fn drop(&mut self) {
-        // It has ended already, or the test has failed.
+        // Ignore errors, because the process may have exited already.
         drop(self.child.kill());
         drop(self.child.wait());
     }
@@ -81,7 +82,7 @@ impl Client {
         Self { socket, correlation: 0, id: "tests" }
     }
 
-    /// With another `client.id`.
+    /// Sets the `client.id`.
     pub(super) fn named(self, id: &'static str) -> Self {
         Self { id, ..self }
     }
@@ -90,7 +91,8 @@ impl Client {
         self.ask::<MetadataResponse>(3, 12, 9, &MetadataRequest::default())?.cluster_id
     }
 
-    /// Writes a record with `acks=all` to the first partition of a topic. `None`: the connection was closed instead of an answer.
+    /// Writes a record with `acks=all` to the first partition of a topic. Returns `None` if the broker closes the connection
+    /// without responding.
     pub(super) fn produce(&mut self, topic_id: Uuid, value: &[u8]) -> Option<ProduceResponse> {
         let partition_data = vec![PartitionProduceData { records: Some(batch(value)), ..Default::default() }];
         let topic_data = vec![TopicProduceData { topic_id, partition_data, ..Default::default() }];
@@ -113,7 +115,7 @@ impl Client {
         self.socket.write_all(&[&length.to_be_bytes()[..], &frame].concat()).expect("the broker reads");
     }
 
-    /// The next answer. `None`: the connection was closed.
+    /// Reads the next response. Returns `None` if the connection is closed.
     fn receive<T: Wire>(&mut self, at: Version, has_tags: bool) -> Option<T> {
         let mut length = [0; 4];
         self.socket.read_exact(&mut length).ok()?;
@@ -130,7 +132,7 @@ impl Client {
         self.receive(at, at.is_flexible)
     }
 
-    /// The id of a topic and the broker that leads its first partition, by its place.
+    /// Returns the topic's ID and the zero-based index of the broker that leads the topic's first partition.
     pub(super) fn leader(&mut self, name: &str) -> (Uuid, usize) {
         loop {
             let topics = Some(vec![MetadataRequestTopic { name: Some(name.to_owned()), ..Default::default() }]);
@@ -144,7 +146,7 @@ impl Client {
     }
 }
 
-/// A batch with one record, whose value is `value`.
+/// Builds a batch that contains one record with the given value.
 fn batch(value: &[u8]) -> bytes::Bytes {
     let mut builder = tribunal::record::BatchBuilder::new(tribunal::time::Timestamp::RUN_START);
     builder.append(tribunal::time::Timestamp::RUN_START, None, Some(value), &[]);
@@ -183,7 +185,7 @@ fn a_client_writes_and_reads_and_the_trace_judges_it() {
     assert!(checked.lines().any(|line| line.starts_with("ok ") && line.contains("acks-all-durable")), "{checked}");
     assert!(!checked.contains("violated "), "{checked}");
 
-    // The connection of a broker that crashes is closed, and so is its port.
+    // When a broker crashes, its connections and its listening port are closed.
     let name = format!("b{}", leader + 1);
     let crashed = served.command(&format!("crash {name}"));
     assert!(crashed.contains("down"), "{crashed}");
@@ -224,7 +226,7 @@ fn a_session_runs_again_without_its_clients() {
     };
     let (status, said) = run(&["replay", &session, "--trace", &again]);
     assert!(status == Some(0) && said.starts_with("the same "), "{said}");
-    // The trace that the session has saved ends earlier than the session.
+    // The trace was saved before the session ended, so it is a prefix of the replayed trace.
     let [saved, again] = [&saved, &again].map(|file| Trace::read(file.as_ref()).expect("it is a trace"));
     let common = saved.events.len() - 1;
     assert_eq!(saved.events[1..common], again.events[1..common]);
@@ -269,7 +271,7 @@ fn what_is_not_kafka_is_closed_and_named() {
     }
 }
 
-/// Gives an order over a new connection, and returns the answer.
+/// Sends a control command over a new connection and returns the response.
 fn order(control: &str, order: &str) -> serde_json::Value {
     let mut stream = TcpStream::connect(control).expect("it listens");
     writeln!(stream, "{order}").expect("it reads");
@@ -296,18 +298,18 @@ fn programs_give_orders_as_json() {
     for mistake in [r#"{"command": "crash b9"}"#, r#"{"fault": "crash = \"b9\""}"#, r#"{"command": "watch"}"#, "GET / HTTP/1.1"] {
         assert_eq!(order(&control, mistake)["ok"], false, "{mistake}");
     }
-    // The rest of what is no JSON is not read, or a page in a browser could give orders.
+    // The server stops reading after a line that is not JSON. Otherwise, a web page could send control commands in an HTTP request.
     let mut stream = TcpStream::connect(&control).expect("it listens");
     write!(stream, "POST / HTTP/1.1\n{{\"command\": \"crash b3\"}}\n").expect("it reads");
     let mut answers = String::new();
-    // The connection may be reset, since it ends with something unread.
+    // The connection may be reset, because the server closes it with unread data.
     drop(stream.read_to_string(&mut answers));
     assert!(answers.lines().count() <= 1, "{answers}");
     let status = order(&control, r#"{"command": "status"}"#);
     assert!(!status["text"].as_str().is_some_and(|text| text.contains("b3 down")), "{status}");
 }
 
-/// An outage that silently never happens would let a test pass.
+/// If the commands after an invalid line were silently ignored, a user's test could pass without its faults being injected.
 #[test]
 fn a_line_that_is_no_text_is_refused_and_the_next_one_works() {
     let mut served = Served::start();
@@ -317,7 +319,7 @@ fn a_line_that_is_no_text_is_refused_and_the_next_one_works() {
     assert!(crashed.contains("b1: down"), "{crashed}");
 }
 
-/// So that a script can restart one server after the other.
+/// A control command responds only after it completes, so that a script can perform a rolling restart.
 #[test]
 fn an_order_is_answered_when_it_is_done() {
     let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
@@ -341,12 +343,12 @@ fn an_order_is_answered_when_it_is_done() {
     }
     let two = order(&control, r#"{"fault": "crash = \"b1\"\n[[faults]]\ncrash = \"b2\""}"#);
     assert_eq!((&two["ok"], state("b1").as_str()), (&false.into(), "in service"), "it is not half done");
-    // A client that has not connected yet can be cut off by its id.
+    // A client can be partitioned by its client ID before it connects.
     let cut = order(&control, r#"{"command": "cut my.shop b1"}"#);
     assert!(cut["ok"] == true && cut["text"].as_str().is_some_and(|text| text.contains("my.shop")), "{cut}");
 }
 
-/// Its own message seldom tells a user that the broker, and not his program, is at fault.
+/// The server reports unsupported requests, because a client's error message rarely shows that the broker is at fault.
 #[test]
 fn a_request_that_is_not_served_is_named_with_its_client() {
     let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
@@ -392,7 +394,8 @@ fn a_test_in_rust_has_its_own_cluster() {
     assert!(TcpStream::connect(left).is_err(), "its ports are closed");
 }
 
-/// As `tribunal run` does. Keys of the listener work here, and the scenario's clients are left out with theirs.
+/// Like `tribunal run`, `serve` warns about ignored settings. Listener settings do take effect in `serve`, and the settings of the
+/// scenario's clients are not reported because those clients do not run.
 #[test]
 fn keys_of_a_scenario_without_an_effect_are_named() {
     let scenario = "name = \"keys\"\nduration = \"10s\"\n[cluster]\nbrokers = 1\n\
@@ -414,7 +417,7 @@ fn keys_of_a_scenario_without_an_effect_are_named() {
     assert_eq!(warnings, ["warning: this key of Kafka has no effect here: num.io.threads"], "{lines:?}");
 }
 
-/// Logs in with PLAIN. Returns the error code.
+/// Authenticates with SASL/PLAIN and returns the error code.
 fn log_in(client: &mut Client, user: &str, password: &str) -> i16 {
     use tribunal_wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
     use tribunal_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};

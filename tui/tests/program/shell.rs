@@ -1,9 +1,9 @@
-//! `tribunal shell` with lines from a pipe: its output, and that it continues after an error.
+//! Tests the output of `tribunal shell` when it reads commands from a pipe, and that the shell continues after an error.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-/// Runs lines. Returns the output, and checks the exit status.
+/// Runs `lines` in the shell, checks the exit status and returns the output.
 fn shell(arguments: &[&str], lines: &str) -> String {
     let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
         .arg("shell")
@@ -84,7 +84,7 @@ fn kafkas_own_quickstart_works_as_it_is_pasted() {
     assert!(printed.contains("note: --bootstrap-server has no effect here"), "{printed}");
 }
 
-/// The text blocks of a page of the book, in order.
+/// Returns the `text` code blocks of a book page, in order.
 fn blocks(page: &str) -> Vec<&str> {
     page.split("```text\n").skip(1).filter_map(|rest| rest.split("```").next()).collect()
 }
@@ -233,8 +233,8 @@ fn acknowledgements_stop_when_too_few_replicas_are_in_sync() {
     assert!(printed.lines().last().is_some_and(|line| line.starts_with("t-0 at offset ")), "{printed}");
 }
 
-/// As on Apache Kafka 4.3.0: a replica that is lost leaves the others in their order, and with one that returns the list is in that of
-/// the brokers' numbers.
+/// The order matches Apache Kafka 4.3.0. Removing a replica from the ISR keeps the order of the remaining replicas, and adding a
+/// replica sorts the ISR by broker ID.
 #[test]
 fn the_isr_is_listed_as_the_controller_has_it() {
     let describe = "kafka-topics.sh --describe --topic t\n";
@@ -493,7 +493,7 @@ fn calls_that_are_not_valid_for_a_transaction_are_refused() {
 
 #[test]
 fn the_log_of_a_transaction_is_dumped_as_kafkas_tool_does() {
-    // The id `shop` has its state in this partition of 50.
+    // The transactional ID `shop` hashes to partition 12 of the 50 partitions of `__transaction_state`.
     let state = "kafka-dump-log.sh --files /tmp/kraft-combined-logs/__transaction_state-12/00000000000000000000.log";
     let lines = format!(
         "{TRANSACTIONS}kafka-dump-log.sh --print-data-log --files b1/t-0/00000000000000000000.log\n\

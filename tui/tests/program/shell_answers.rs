@@ -1,4 +1,5 @@
-//! Compares the output of `tribunal shell` with that of Apache Kafka's tools, which `data/kafka-cli.jsonl` has, one case on a line.
+//! Compares the output of `tribunal shell` with the recorded output of Apache Kafka's tools. `data/kafka-cli.jsonl` holds one case
+//! per line.
 
 use std::fs;
 use std::io::Write as _;
@@ -21,8 +22,8 @@ fn shell(script: &str, folder: &Path) -> (String, Option<i32>) {
     (String::from_utf8(output.stdout).expect("it prints UTF-8"), output.status.code())
 }
 
-/// The lines of an output, without values that differ from run to run and without the shell's own notes. Sorted, because Kafka's tools
-/// list topics and groups in no order.
+/// Returns the lines of an output without the shell's notes and without values that vary between runs. The lines are sorted because
+/// Kafka's tools list topics and groups in arbitrary order.
 fn comparable(text: &str) -> Vec<String> {
     let is_extra = |line: &str| {
         let sent = line.contains(" sent to ") && line.split(' ').next().is_some_and(|count| count.parse::<u32>().is_ok());
@@ -35,7 +36,7 @@ fn comparable(text: &str) -> Vec<String> {
     lines
 }
 
-/// Replaces times and brokers in the tables of `kafka-transactions.sh`, and removes the blanks that align them.
+/// Masks times and broker IDs in the tables of `kafka-transactions.sh`, and removes the padding between columns.
 fn without_measured_columns(text: &str) -> String {
     const MEASURED: [&str; 5] =
         ["Coordinator", "CoordinatorId", "LastTimestamp", "CurrentTransactionStartTimeMs", "TransactionDurationMs"];
@@ -57,7 +58,7 @@ fn without_measured_columns(text: &str) -> String {
     lines.join("\n")
 }
 
-/// Replaces times by `<TIME>`, ids by `<ID>`, and brokers that Kafka has chosen by `<N>`.
+/// Replaces times with `<TIME>`, IDs with `<ID>`, and the broker IDs that Kafka chose with `<N>`.
 fn normalized(line: &str) -> String {
     let marks = [
         ("CreateTime:", "<TIME>"),
@@ -68,7 +69,7 @@ fn normalized(line: &str) -> String {
         ("Replicas: ", "<N>"),
         ("Isr: ", "<N>"),
     ];
-    // A new Kafka cluster sets this key explicitly; here it is the default.
+    // A new Kafka cluster sets `min.insync.replicas=1` explicitly, whereas the simulator treats that value as the default.
     let mut line = match line.split_once("Configs: ") {
         Some((before, configs)) => {
             let mut configs: Vec<_> = configs.split(',').filter(|config| *config != "min.insync.replicas=1").collect();

@@ -1,9 +1,9 @@
-//! `tribunal shell` with unusual input: text that is not a command, bytes that are not text, names and numbers that are slightly wrong.
+//! Tests `tribunal shell` with unusual input: text that is not a command, invalid UTF-8, and slightly wrong names and numbers.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-/// Runs an input. Returns the output and the exit status.
+/// Runs the shell with `input` on its standard input. Returns the output and the exit status.
 fn shell(input: &[u8]) -> (String, Option<i32>) {
     let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
         .arg("shell")
@@ -12,7 +12,7 @@ fn shell(input: &[u8]) -> (String, Option<i32>) {
         .stderr(Stdio::piped())
         .spawn()
         .expect("the binary was built");
-    // The program may end before it has read everything.
+    // The write can fail, because the program may exit before it has read all of its input.
     let _ = child.stdin.take().expect("its input is a pipe").write_all(input);
     let output = child.wait_with_output().expect("it ends");
     let printed = String::from_utf8(output.stdout).expect("it prints UTF-8");

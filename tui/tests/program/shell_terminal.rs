@@ -1,4 +1,4 @@
-//! `tribunal shell` on a terminal: history, interruption, and pasted lines.
+//! Tests `tribunal shell` on a terminal: command history, Ctrl-C and pasted lines.
 
 use std::io::{Read as _, Write};
 use std::path::{Path, PathBuf};
@@ -39,7 +39,7 @@ impl ShellTerminal {
         Self { child, keys, shown, seen: String::new(), _terminal: pair.master }
     }
 
-    /// Waits for a prompt, types, and waits for an output.
+    /// Waits for a prompt, types `keys`, and waits until the output contains `wanted`.
     fn type_and_see(&mut self, keys: &str, wanted: &str) {
         self.wait_for("s> ");
         self.seen.clear();
@@ -48,7 +48,7 @@ impl ShellTerminal {
     }
 
     fn wait_for(&mut self, wanted: &str) {
-        // Three minutes: only a program that hangs takes so long.
+        // Wait for up to three minutes. Only a program that hangs takes that long.
         for _ in 0..1_800 {
             if self.seen.contains(wanted) {
                 return;
@@ -58,7 +58,7 @@ impl ShellTerminal {
         panic!("{wanted:?} is not to be seen: {}", self.seen);
     }
 
-    /// Reads what is shown within a moment.
+    /// Reads any output that arrives within 100 ms.
     fn read(&mut self) {
         if let Ok(bytes) = self.shown.recv_timeout(Duration::from_millis(100)) {
             self.seen += &String::from_utf8_lossy(&bytes);
@@ -79,7 +79,7 @@ fn the_history_of_the_last_session_is_available() {
     first.type_and_see("status\r", "in service");
     first.leave();
     let mut second = ShellTerminal::open(&state);
-    second.type_and_see("\x1b[A\x1b[A\r", "in service"); // above `quit` stands `status`
+    second.type_and_see("\x1b[A\x1b[A\r", "in service"); // `status` precedes `quit` in the history
     second.leave();
 }
 
@@ -87,10 +87,10 @@ fn the_history_of_the_last_session_is_available() {
 fn ctrl_c_ends_the_command_and_not_the_session() {
     let mut terminal = ShellTerminal::open(&PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("shell-interrupted"));
     terminal.type_and_see("topics create t\r", "Created topic t.");
-    // Each takes several seconds.
+    // Each of these commands takes several seconds.
     for command in ["wait 24h\r", "kafka-console-consumer.sh --topic t --timeout-ms 86400000\r"] {
         terminal.type_and_see(command, "\n");
-        // The line editor may still take the key, so it is pressed again if nothing happens for ten seconds.
+        // The line editor may consume the Ctrl-C, so press it again if nothing happens for ten seconds.
         for waited in 0.. {
             if terminal.seen.contains("interrupted at ") {
                 break;

@@ -1,5 +1,5 @@
-//! The screen in a real pseudo-terminal: keys, mouse, resizing, and a terminal that is restored, also after a panic. The process in the
-//! terminal is this test program, started again for the one test that draws the screen.
+//! Tests the terminal UI in a real pseudo-terminal: keys, mouse input, resizing, and restoring the terminal on exit or after a
+//! panic. The child process is this test binary, which runs only the test that draws the UI.
 
 use std::io::{Read, Write};
 use std::sync::Arc;
@@ -62,9 +62,9 @@ impl TestTerminal {
         self.keys.write_all(keys.as_bytes()).and_then(|()| self.keys.flush()).expect("it is listening");
     }
 
-    /// Waits until something is visible, not for a fixed time.
+    /// Polls the terminal until `is_seen` returns true.
     fn wait(&mut self, what: &str, is_seen: impl Fn(&Self) -> bool) {
-        // Three minutes: only a program that hangs takes so long.
+        // Wait for up to three minutes. Only a program that hangs takes that long.
         for _ in 0..1_800 {
             if is_seen(self) {
                 return;
@@ -112,7 +112,7 @@ fn keys_mouse_and_resizing_work_and_the_terminal_is_restored() {
     terminal.wait_for("(? again: symbols)");
     terminal.press("\u{1b}");
     terminal.wait("the help closed", |terminal| !terminal.seen.screen().contents().contains("(? again: symbols)"));
-    // A click in the middle of the timeline (SGR, from 1).
+    // Click the middle of the timeline. SGR mouse coordinates start at 1.
     terminal.press("\u{1b}[<0;40;22M\u{1b}[<0;40;22m");
     terminal.wait("half of the run", |terminal| terminal.seen.screen().contents().contains("▲ 1.9"));
     terminal.seen.screen_mut().set_size(40, 140);

@@ -1,4 +1,4 @@
-//! Two clusters under one `tribunal serve` or `tribunal test`. `.ci/clients` runs MirrorMaker 2 between them.
+//! Tests `tribunal serve` and `tribunal test` with two clusters. `.ci/clients` runs MirrorMaker 2 between two such clusters.
 
 #![allow(clippy::indexing_slicing, clippy::disallowed_methods, reason = "a test may panic, and waits for a program")]
 
@@ -14,7 +14,8 @@ use tribunal::time::Instant;
 
 use super::serve::Client;
 
-/// The program in a folder with `west.toml` and `east.toml`. Both end with the test.
+/// The program, running in a directory that contains `west.toml` and `east.toml`. On drop, the process is killed and the directory
+/// is removed.
 struct Two {
     folder: PathBuf,
     child: Child,
@@ -22,7 +23,7 @@ struct Two {
 }
 
 impl Two {
-    /// `west`: more lines of its file.
+    /// Starts the program. The lines in `west` are appended to `west.toml`.
     fn start(west: &str, arguments: &[&str]) -> Self {
         let folder = std::env::temp_dir().join(format!("tribunal-two-{}-{:?}", std::process::id(), std::thread::current().id()));
         std::fs::create_dir_all(&folder).expect("a folder for this test");
@@ -36,14 +37,14 @@ impl Two {
         Self { output: BufReader::new(child.stdout.take().expect("its output is a pipe")), folder, child }
     }
 
-    /// The rest of the next line.
+    /// Reads the next line, which must start with `beginning`, and returns the rest of the line.
     fn line(&mut self, beginning: &str) -> String {
         let mut line = String::new();
         self.output.read_line(&mut line).expect("it prints UTF-8");
         line.trim_end().strip_prefix(beginning).unwrap_or_else(|| panic!("`{line}` is no `{beginning}`")).to_owned()
     }
 
-    /// Closes its input, and returns its exit status and all that it has still to say.
+    /// Closes the program's input, and returns its exit status and its remaining output.
     fn end(&mut self) -> (Option<i32>, String) {
         drop(self.child.stdin.take());
         let mut said = String::new();
@@ -52,7 +53,7 @@ impl Two {
         (self.child.wait().expect("it ends").code(), said)
     }
 
-    /// The times of the events of one kind in a saved trace.
+    /// Returns the times of the matching events in a saved trace.
     fn times(&self, file: &str, is_meant: fn(&Fact) -> bool) -> Vec<Instant> {
         let trace = Trace::read(&self.folder.join(file)).expect("it is a trace");
         trace.events.iter().filter(|event| is_meant(&event.fact)).map(|event| event.at).collect()
@@ -61,14 +62,14 @@ impl Two {
 
 impl Drop for Two {
     fn drop(&mut self) {
-        // It has ended already, or the test has failed.
+        // Ignore errors, because the process may have exited already.
         drop(self.child.kill());
         drop(self.child.wait());
         drop(std::fs::remove_dir_all(&self.folder));
     }
 }
 
-/// Whether the order was carried out, and the reply.
+/// Sends a control command. Returns whether the command succeeded, and the text of the response.
 fn order(control: &str, order: &Value) -> (bool, String) {
     let mut socket = TcpStream::connect(control).expect("it listens");
     writeln!(socket, "{order}").expect("it reads");
@@ -78,13 +79,13 @@ fn order(control: &str, order: &Value) -> (bool, String) {
     (answer["ok"] == true, answer["text"].as_str().expect("it has a text").to_owned())
 }
 
-/// Connects to the leader of `orders`. Returns what writes a record there, and waits for its acknowledgement.
+/// Connects to the leader of `orders`. Returns a closure that writes a record and waits for its acknowledgment.
 fn writer(brokers: &str, id: &'static str) -> impl FnMut(&str) + use<> {
     let brokers: Vec<&str> = brokers.split(',').collect();
     let (topic, leader) = Client::connect(brokers[0]).leader("orders");
     let mut client = Client::connect(brokers[leader]).named(id);
     move |value| {
-        // The broker may learn a moment later than its neighbour that it leads.
+        // Retry, because the leader may receive the new metadata slightly later than the broker that served the Metadata request.
         let is_stored = |_: &u32| {
             client.produce(topic, value.as_bytes()).expect("it answers").responses[0].partition_responses[0].error_code == 0
         };
@@ -108,7 +109,7 @@ fn two_clusters_have_one_prompt_and_a_line_that_can_be_cut() {
 
     let (is_ok, text) = command("cut west east");
     assert!(is_ok && text.contains("east: ") && text.contains("no application has crossed the line yet"), "{text}");
-    // The cut holds an application that comes after it, and none that is at home.
+    // The network partition blocks a remote client that connects after the partition starts, but does not affect a local client.
     let mut far = writer(&west, "east-shop");
     let waiting = std::thread::spawn(move || far("far"));
     writer(&west, "shop")("near");
@@ -133,10 +134,11 @@ fn two_clusters_have_one_prompt_and_a_line_that_can_be_cut() {
     let healed = two.times("run-west.trace", |fact| matches!(fact, Fact::Fault(FaultFact::FaultHealed { .. })));
     let acknowledged = two.times("run-west.trace", is_acknowledgement);
     assert!(acknowledged[0] < healed[0] && healed[0] < acknowledged[1], "{acknowledged:?} {healed:?}");
-    // One clock: the second that the east has waited has passed in the west, where nothing ran.
+    // The clusters share one clock, so waiting one second in the east also advances time in the west, where all processes were
+    // down.
     let struck = two.times("run-west.trace", |fact| matches!(fact, Fact::Fault(FaultFact::FaultStruck { .. })));
     assert!(matches!(struck[..], [.., off, on] if on.since(off).as_millis() >= 500), "{struck:?}");
-    // The distance of one file holds for both.
+    // The distance that one file specifies applies to both clusters.
     let sent = two.times("run-east.trace", |fact| matches!(fact, Fact::Client(ClientFact::SendInvoked { .. })));
     assert!(two.times("run-east.trace", is_acknowledgement)[0].since(sent[0]).as_millis() >= 100);
     for session in ["run-west.session", "run-east.session"] {
@@ -161,7 +163,8 @@ fn two_clusters_with_one_port_or_one_name_are_told_what_to_write() {
     }
 }
 
-/// Writes two records to the west, and copies some of them to the east under this `client.id`. The first record cuts the line for a moment.
+/// Writes two records to the west, then writes `copied` to the east with `id` as the `client.id`. The first record triggers a brief
+/// network partition between the clusters.
 fn copy(id: &'static str, copied: &[&str]) -> (Option<i32>, String, Two) {
     let cut = "faults = [{ after = \"1 records in orders\", cut = [\"west\", \"east\"], heal-after = \"100ms\" }]";
     let script = "echo $WEST_BOOTSTRAP_SERVERS; echo $EAST_BOOTSTRAP_SERVERS; cat";
