@@ -68,7 +68,8 @@ impl CheckTrace {
             };
             output::line(&account.to_string())?;
             let lost = trial::verdict::lost_records(&account).map(|lost| format!("; {lost}")).unwrap_or_default();
-            let (violated, events) = (counted(violated, "check"), counted(trace.events.len(), "event"));
+            let violated = if violated == 0 { "no check".to_owned() } else { counted(violated, "check") };
+            let events = counted(trace.events.len(), "event");
             output::line(&format!("{judged}: {} violated {violated} in {events}{lost}", scenario.name))?;
         }
         Ok(if met == Some(false) { ExitVerdict::NotMet } else { ExitVerdict::Met })

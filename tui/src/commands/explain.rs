@@ -109,8 +109,8 @@ fn follow(trace: &Trace, text: &str) -> Result<ExitVerdict, Problem> {
     let names = trace.names();
     let records = source::records(trace, &names, text)?;
     for record in &records {
-        let (place, epoch) = (names.place(record.partition, record.offset), record.epoch.0);
-        output::line(&format!("{place}, written in epoch {epoch}"))?;
+        let (place, epoch) = (names.place(record.partition, record.offset), record.epoch);
+        output::line(&format!("{place}, written in leader epoch {}", epoch.0))?;
         for moment in life::life(&trace.events, *record, &names) {
             let at = trace.event(moment.step).map_or_else(String::new, |event| event.at.to_string());
             output::line(&format!("{at:>8}  {} ({})", moment.text, moment.step))?;

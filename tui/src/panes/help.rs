@@ -110,7 +110,10 @@ fn what_if(menu: &Menu, model: &Model, area: Screen<'_>, buffer: &mut Buffer) {
                 if let Some(target) = target {
                     let more =
                         if menu.targets.len() > 1 { format!(" (Tab: {} more)", menu.targets.len() - 1) } else { String::new() };
-                    rows.push((None, format!("after {}, {target} …{more}", model.now())));
+                    let heading = format!("after {}, {target} …", model.now());
+                    // The key bar also shows Tab, so omit the hint instead of truncating it.
+                    let fits = width(&heading) + width(&more) <= i32::from(area.0.width).min(80) - 6;
+                    rows.push((None, if fits { heading + &more } else { heading }));
                 }
             }
             MenuEntry::Fault(change) => rows.push((Some(index), format!("… {}", change.text))),

@@ -94,7 +94,9 @@ impl CommandError {
             ErrorCode::InvalidTimestamp => {
                 format!("the record's timestamp differs too much from the clock of the leader for {subject}")
             }
-            ErrorCode::InvalidRecord => format!("{subject} is compacted, so every record must have a key"),
+            ErrorCode::InvalidRecord => {
+                format!("the broker rejected a record for {subject}; if the topic is compacted, every record must have a key")
+            }
             ErrorCode::OffsetOutOfRange => format!("the offset is out of range for the log of {subject}"),
             ErrorCode::KafkaStorageError => format!("the disk that stores {subject} failed"),
             ErrorCode::PolicyViolation => {

@@ -80,7 +80,7 @@ pub(super) fn process_fault(kind: &'static str, options: &Options) -> Result<Lin
             "crash" => ("down (killed; files are intact)", "down (killed)"),
             "power-off" => ("down (power failure; unsynced data is lost)", "down (power failure)"),
             _ if serves_again(live, &struck) => ("restarted and in service", "restarted"),
-            _ => ("restarted and recovering its log", "restarted"),
+            _ => ("restarted; log recovery is in progress", "restarted"),
         };
         let mut text = String::new();
         for (group, result) in [(servers, server_result), (clients, client_result)] {

@@ -295,7 +295,7 @@ fn list(model: &Model, all: &[ListedServer], brokers: &[BrokerId], pane: &mut Pa
             counts.get_mut(usize::from(order)).into_iter().for_each(|count| *count += 1);
         }
         let [leads, wrong, in_sync, behind] = counts;
-        let parts = [(leads, "leads"), (in_sync, "in sync"), (behind, "lagging"), (wrong, "stale or offline")];
+        let parts = [(leads, "leads"), (in_sync, "in sync"), (behind, "lagging"), (wrong, "stale/offline")];
         let words: Vec<String> =
             parts.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("{word} {count}")).collect();
         let (sign, state) = state(known).unwrap_or((' ', "up"));

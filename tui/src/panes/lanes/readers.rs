@@ -89,7 +89,8 @@ fn shared(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, rest: &[ReaderMark
     let names: Vec<String> = rest.iter().map(|reading| reading.words(&ctx.model.recording.names)[0].clone()).collect();
     let named = format!("+{} {}", rest.len(), names.join(" "));
     let room = ctx.left - 4;
-    let words = if width(&named) <= room { named } else { format!("+{} more", rest.len()) };
+    let fitting = [named, format!("+{} consumers", rest.len())].into_iter().find(|words| width(words) <= room);
+    let words = fitting.unwrap_or_else(|| format!("+{} more", rest.len()));
     pane.put_within(3, y, room, &words, theme::client());
     line(ctx, pane, y, rest);
     let worst = rest.iter().filter_map(|reading| reading.lag(ctx.partition)).max();
