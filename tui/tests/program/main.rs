@@ -11,6 +11,7 @@ mod histories;
 mod learn;
 mod open;
 mod regions;
+mod run_report;
 mod serve;
 mod shell;
 mod shell_answers;

@@ -1,0 +1,112 @@
+//! Tests the short report that `tribunal run` prints by default.
+
+#[cfg(unix)]
+use std::io::Read as _;
+use std::process::{Command, Stdio};
+
+#[cfg(unix)]
+use portable_pty::{CommandBuilder, PtySize, native_pty_system};
+use serde_json::Value;
+
+/// Runs a `tribunal …` command line with its output in a pipe, checks that it succeeds and returns the output.
+fn piped(command: &str) -> String {
+    let arguments = command.strip_prefix("tribunal ").expect("the command starts with the program's name").split(' ');
+    let output = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(arguments).env("NO_COLOR", "1").stdin(Stdio::null()).output();
+    let output = output.expect("the program starts");
+    assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
+    String::from_utf8(output.stdout).expect("the output is UTF-8")
+}
+
+/// Runs `tribunal run 06-lost-ack` on a terminal of the given size and returns the output without its colors.
+#[cfg(unix)]
+fn on_terminal(rows: u16, cols: u16) -> String {
+    let pair = native_pty_system().openpty(PtySize { rows, cols, ..PtySize::default() }).expect("a pseudo-terminal opens");
+    let mut command = CommandBuilder::new(env!("CARGO_BIN_EXE_tribunal"));
+    command.args(["run", "06-lost-ack"]);
+    command.env("TERM", "xterm-256color");
+    command.env_remove("NO_COLOR");
+    let mut child = pair.slave.spawn_command(command).expect("the program starts");
+    drop(pair.slave);
+    let mut bytes = Vec::new();
+    // On some systems, the read ends with an error when the program exits.
+    drop(pair.master.try_clone_reader().expect("the terminal is readable").read_to_end(&mut bytes));
+    assert!(child.wait().expect("the program exits").success());
+    // The parser's screen is large enough that no line scrolls away or is wrapped a second time.
+    let mut parser = vt100::Parser::new(200, 200, 0);
+    parser.process(&bytes);
+    parser.screen().contents()
+}
+
+fn words(text: &str) -> Vec<&str> {
+    text.split_whitespace().collect()
+}
+
+#[test]
+fn the_report_has_the_timeline_cause_fix_check_counts_and_result() {
+    let report = piped("tribunal run 06-lost-ack");
+    let mut rest = report.as_str();
+    for part in [
+        "  1.180s  network  leader b3 is partitioned from its followers b1 and b2\n",
+        "  1.190s  p1       sends \"E\" to orders-0 with acks=1\n",
+        "  1.204s  b3       acknowledges it at offset 1; no follower has it yet\n",
+        "  1.284s  b3       crashes",
+        "  2.012s  b1       becomes leader; its log ends before offset 1\n",
+        "  2.516s  b3       truncates offset 1 to match the new leader\n",
+        "Data loss: 1 acknowledged record (orders-0, offset 1, key \"E\")\n",
+        "  Cause  With acks=1, the leader responds before any follower has the record.\n",
+        "  Fix    Set producer.p1.acks=all. This run then loses nothing:\n",
+        "tribunal run 06-lost-ack --set producer.p1.acks=all\n",
+        "Checks: 24 passed, 23 not applicable, 1 violated: any-ack-durable\n",
+        "PASSED: 1 acknowledged record was lost, as lost-ack expects.\n",
+    ] {
+        rest = rest.split_once(part).unwrap_or_else(|| panic!("{part:?} is missing or out of order:\n{report}")).1;
+    }
+    assert_eq!(rest, "", "the result is the last line");
+}
+
+#[test]
+fn the_table_of_checks_is_printed_only_on_request() {
+    let json: Value = serde_json::from_str(&piped("tribunal run 06-lost-ack --json")).expect("the output is JSON");
+    let checks = json.get("checks").and_then(Value::as_array).expect("the output lists the checks");
+    let names: Vec<&str> = checks.iter().filter_map(|check| check.get("name")?.as_str()).collect();
+    let named_by = |command| {
+        let report = piped(command);
+        names
+            .iter()
+            .copied()
+            .filter(|name| words(&report).iter().any(|word| word.trim_end_matches(',') == *name))
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(named_by("tribunal run 06-lost-ack"), ["any-ack-durable"]);
+    assert_eq!(named_by("tribunal run 06-lost-ack --checks"), names);
+    assert_eq!(named_by("tribunal run 06-lost-ack --long"), names);
+}
+
+#[test]
+fn the_printed_fix_loses_nothing() {
+    let report = piped("tribunal run 06-lost-ack");
+    let mut after_fix = report.lines().skip_while(|line| !line.starts_with("  Fix ")).skip(1);
+    let fix = after_fix.next().expect("a command follows the fix").trim();
+    let fixed = piped(fix);
+    assert!(fixed.contains("seed 0x2a17") && fixed.contains("crashes"), "the seed and the faults are unchanged:\n{fixed}");
+    assert!(fixed.contains("no record was lost") && !fixed.contains("Data loss"), "{fixed}");
+    let json: Value = serde_json::from_str(&piped(&format!("{fix} --json"))).expect("the output is JSON");
+    let checks = json.get("checks").and_then(Value::as_array).expect("the output lists the checks");
+    for name in ["any-ack-durable", "acks-all-durable"] {
+        let check = checks.iter().find(|check| check.get("name").is_some_and(|found| found == name));
+        assert_eq!(check.and_then(|check| check.get("status")?.as_str()), Some("ok"), "{name}: {check:?}");
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn a_terminal_shows_the_same_words_as_a_pipe() {
+    let report = piped("tribunal run 06-lost-ack");
+    for (rows, cols) in [(24, 80), (8, 50), (60, 160)] {
+        let shown = on_terminal(rows, cols);
+        assert_eq!(words(&shown), words(&report), "{cols}x{rows}");
+        // A command stays on one line so that it can be copied.
+        let mut wrapped = shown.lines().filter(|line| !line.trim_start().starts_with("tribunal "));
+        assert!(wrapped.all(|line| line.chars().count() <= usize::from(cols)), "{cols}x{rows}:\n{shown}");
+    }
+}
