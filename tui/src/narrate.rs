@@ -233,8 +233,8 @@ mod tests {
         assert_eq!(score, Score { questions: 2, right: 1, skipped: 1 });
         assert_eq!(text.matches("Invalid answer").count(), 2, "{text}");
         assert_eq!(text.matches("Question 1 of 2").count(), 2, "{text}");
-        assert!(text.contains("Correct. At the end of the run the next offset in the log of orders-0 is 1."), "{text}");
-        assert!(text.contains("b1: appends orders-0 record 0") && text.contains("Skipped."), "{text}");
+        assert!(text.contains("Correct. At the end of the run, the log end offset of orders-0 is 1."), "{text}");
+        assert!(text.contains("b1: appends offset 0 to orders-0") && text.contains("Skipped."), "{text}");
         assert!(text.ends_with("1 of 2 answered correctly, 1 skipped.\n"), "{text}");
         assert!(text.is_ascii() && !text.contains('\x1b'), "{text}");
     }
@@ -243,7 +243,7 @@ mod tests {
     fn a_run_without_a_guide_is_told_beat_by_beat() {
         let (score, text) = narrated(TEXT, b"");
         assert_eq!(score, Score::default());
-        assert!(text.contains("p1: sends ") && text.contains("steps of set-up"), "{text}");
+        assert!(text.contains("p1: sends ") && text.contains("0.000s setup: "), "{text}");
         assert!(text.ends_with("End of the run. No check was violated.\n"), "{text}");
     }
 }

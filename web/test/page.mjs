@@ -58,10 +58,10 @@ const tests = {
     await until("document.querySelectorAll('#list a').length > 70");
     await picture("list");
     await run("document.querySelector('a[href=\"#06-lost-ack\"]').click()");
-    await said("A leader acknowledges a record that no follower has fetched");
+    await said("The leader acknowledges a record that no follower has fetched");
     assert.match(await rows(), /\(a=1\)/, "the first frame has a record");
     await key("ArrowRight");
-    await said("p1 gets the acknowledgement of record 0");
+    await said("p1 receives the acknowledgment for offset 0");
     await picture("desktop");
   },
 
@@ -177,7 +177,7 @@ const tests = {
     await visit("#06-lost-ack");
     await run("document.querySelector('#keys button[data-name=\"→ l\"]').focus()");
     await key("Enter");
-    await said("p1 gets the acknowledgement of record 0");
+    await said("p1 receives the acknowledgment for offset 0");
     assert.equal(await run("document.activeElement.dataset.name"), "→ l");
   },
 

@@ -192,7 +192,7 @@ mod tests {
         assert!(started.contains("c1 started") && started.contains("c1  is assigned t-0, t-1"), "{started}");
         assert_eq!(last(&mut session, &["produce t --partition 0 x"]), "t-0 at offset 0\nc1  t-0 @0  x");
         let joined = last(&mut session, &["consume t --group g &"]);
-        assert!(joined.contains("c1  gives up t-0, t-1") && joined.contains("c2  is assigned t-1"), "{joined}");
+        assert!(joined.contains("c1  revokes t-0, t-1") && joined.contains("c2  is assigned t-1"), "{joined}");
         let taken = last(&mut session, &["crash c1", "wait 1m"]);
         assert!(taken.contains("c2  is assigned t-0, t-1"), "{taken}");
         let status = last(&mut session, &["status"]);
@@ -216,7 +216,7 @@ mod tests {
         last(&mut session, &["topics create t", "topics create u"]);
         assert!(last(&mut session, &["start consumer"]).contains("the topics are t, u"));
         last(&mut session, &["consume t"]);
-        assert!(last(&mut session, &["start consumer c1 t"]).contains("`c2` is free"));
+        assert!(last(&mut session, &["start consumer c1 t"]).contains("choose another name, such as `c2`"));
     }
 
     #[test]

@@ -107,11 +107,11 @@ mod tests {
     #[test]
     fn events_records_partitions_and_keys_can_be_clicked() {
         let mut model = lost_ack();
-        assert!(click_on(&mut model, "gets the acknowledgement of send 2"));
+        assert!(click_on(&mut model, "receives the acknowledgment for \"E\""));
         assert_eq!(model.cursor(), last(&model, "SendAcknowledged"));
         assert!(click_on(&mut model, "(E=5)"));
         assert_eq!(model.followed.as_ref().map(|followed| followed.place.as_str()), Some("orders-0@1"));
-        assert!(click_on(&mut model, "truncates its log to 1"));
+        assert!(click_on(&mut model, "truncates its log to offset 1"));
         let truncated = last(&model, "LogTruncated");
         assert_eq!(model.cursor(), truncated);
         assert!(click_on(&mut model, "Esc stop following") && model.followed.is_none());

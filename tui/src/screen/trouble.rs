@@ -122,7 +122,7 @@ mod tests {
         let producer = "[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = { acks = \"1\" }\n\
                         load = { from = \"1s\", until = \"7s\", rate = 50 }\n";
         let lost = words(&format!("{CLUSTER}{producer}{}{}", crash("2.2s", "2s"), crash("5.2s", "5s")));
-        assert_eq!(lost.iter().filter(|words| words.starts_with("leads orders-0 from")).count(), 2, "{lost:?}");
+        assert_eq!(lost.iter().filter(|words| words.starts_with("becomes leader of orders-0")).count(), 2, "{lost:?}");
     }
 
     #[test]

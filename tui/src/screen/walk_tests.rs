@@ -39,7 +39,12 @@ fn a_record_is_followed_through_its_life_in_every_view() {
     let mut model = lost_ack();
     go_to(&mut model, "key=E");
     insta::assert_snapshot!("follow-80x24", text(&model));
-    let life = ["sends it to orders-0", "appends it at offset 1", "learns that it is stored", "truncates its log to 1"];
+    let life = [
+        "sends the record to orders-0",
+        "appends the record at offset 1",
+        "receives the acknowledgment",
+        "truncates its log to offset 1",
+    ];
     for (index, sentence) in life.into_iter().enumerate() {
         for shows in ViewKind::ALL {
             model.shows = shows;
@@ -92,14 +97,14 @@ fn the_story_folds_set_up_and_enter_opens_it() {
     insta::assert_snapshot!("story-80x24", folded);
     update(&mut model, ScreenMessage::Open);
     let open = text(&model);
-    assert!(!open.contains("steps of set-up") && open.contains("creates topic orders"), "{open}");
+    assert!(folded.contains("⋯ setup: ") && !open.contains("⋯ setup: ") && open.contains("creates topic orders"), "{open}");
     press(&mut model, &[ScreenMessage::Zoom, ScreenMessage::Zoom]);
     model.unfolded.clear();
     assert_eq!(text(&model).lines().skip(1).take(12).collect::<Vec<_>>(), folded.lines().skip(1).take(12).collect::<Vec<_>>());
     // Move down to the first record and press Enter to show its logs.
     press(&mut model, &[ScreenMessage::SelectNext, ScreenMessage::Open]);
     assert_eq!(model.shows, ViewKind::Logs);
-    assert!(text(&model).contains("p1 sends its record 1 (a)"), "{}", text(&model));
+    assert!(text(&model).contains("p1 sends a record with key \"a\""), "{}", text(&model));
     update(&mut model, ScreenMessage::Show(ViewKind::Story));
     update(&mut model, ScreenMessage::SelectPrevious);
     assert!(text(&model).contains("▶    0.000s ⋯"), "{}", text(&model));
@@ -144,13 +149,12 @@ fn a_saved_fork_is_the_same_run() {
     let mut model = lost_ack();
     go_to(&mut model, "1.190s");
     let entries = menu(&model);
-    for words in
-        ["p1 … crashes, and is back", "is cut off from all others", "stands still", "is slow", "a clock that jumps", "stalls"]
+    for words in ["p1 … crashes and restarts", "is isolated", "pauses", "has its messages delayed", "has its clock jump", "stalls"]
     {
         assert!(entries.iter().any(|entry| entry.contains(words)), "{words}: {entries:?}");
     }
-    // The second fault target in the menu is the produce request, and the first fault for that target drops the request.
-    assert!(entries.iter().any(|entry| entry.contains("produce") && entry.ends_with("is lost")), "{entries:?}");
+    // The second target is the request that carries the record, and its first fault drops the request.
+    assert!(entries.iter().any(|entry| entry.contains("Produce request") && entry.ends_with("is lost")), "{entries:?}");
     press(
         &mut model,
         &[ScreenMessage::TryFault, ScreenMessage::NextPane, ScreenMessage::NextPane, ScreenMessage::Accept, ScreenMessage::Save],
@@ -162,8 +166,10 @@ fn a_saved_fork_is_the_same_run() {
     // The selected message must be the message that was lost.
     let fork = model.fork.as_ref().expect("a fork");
     let events = model.recording.events();
-    let sent = events.iter().find(|event| event.step == fork.difference).expect("the runs differ");
-    assert!(sent.text(&model.recording.names, events).words.contains("produce orders-0"), "{sent:?}");
+    let held = events.iter().find(|event| event.step == fork.difference).expect("the runs differ");
+    assert!(held.text(&model.recording.names, events).words.contains("cannot deliver"), "{held:?}");
+    let sent = model.recording.trace.event(held.trail.cause).expect("the message was sent");
+    assert!(sent.text(&model.recording.names, events).words.contains("Produce request to b3 (orders-0"), "{sent:?}");
 }
 
 #[test]
@@ -228,7 +234,7 @@ fn a_setting_can_be_written_and_a_wrong_one_keeps_the_text_and_the_run() {
     for (wrong, why) in [
         ("producer.p1.ack=all", "did you mean `acks`"),
         ("producer.p1.acks", "KEY=VALUE"),
-        ("producer.p9.acks=all", "there is no producer `p9`"),
+        ("producer.p9.acks=all", "unknown producer `p9`"),
         ("producer.p1.acks=1", "the run is identical"),
         ("num.network.threads=5", "has no effect in this simulation"),
     ] {
@@ -273,7 +279,7 @@ fn events_records_and_values_are_searched() {
     press(&mut model, &[ScreenMessage::Start]);
     search(&mut model, "E");
     for _ in 0..4 {
-        assert!(words(&model).contains("(E)"), "{}", words(&model));
+        assert!(words(&model).contains("(E)") || words(&model).contains("key \"E\""), "{}", words(&model));
         update(&mut model, ScreenMessage::KindForward);
     }
 }

@@ -58,57 +58,70 @@ fn send_until_acknowledged(arguments: &[&str]) -> (Option<i32>, String) {
 #[test]
 fn a_lost_answer_makes_a_plain_producer_store_its_record_twice() {
     let (status, verdict) = send_until_acknowledged(&[]);
-    assert!(status == Some(0) && verdict.contains("met: all 1 acknowledged records are there, none is stored twice"), "{verdict}");
-    let (status, verdict) = send_until_acknowledged(&["--answer", "Produce=drop"]);
-    assert!(status == Some(1) && verdict.contains("NOT MET: records are stored twice"), "{verdict}");
-    let (status, verdict) = send_until_acknowledged(&["--answer", "Produce=drop", "--allow", "doubled"]);
+    assert!(
+        status == Some(0) && verdict.contains("PASSED: 1 record acknowledged and none lost, no record was duplicated"),
+        "{verdict}"
+    );
+    let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop"]);
+    assert!(status == Some(1) && verdict.contains("FAILED: records were stored more than once"), "{verdict}");
+    let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop", "--allow", "duplicates"]);
     assert!(status == Some(0), "{verdict}");
     // A fault that targets another client does not fire.
-    let (status, verdict) = send_until_acknowledged(&["--answer", "Produce=drop,client=another"]);
-    assert!(status == Some(1) && verdict.contains("a fault never happened"), "{verdict}");
+    let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop,client=another"]);
+    assert!(status == Some(1) && verdict.contains("a fault never took effect"), "{verdict}");
 }
 
 #[test]
 fn a_test_expects_a_number_of_records_and_one_result_for_each() {
     let (status, verdict) = send_until_acknowledged(&["--count", "orders=1", "--within", "30s"]);
-    assert!(status == Some(0) && verdict.contains("in order, 1 records in orders, nothing waits longer than 30.0 s"), "{verdict}");
+    assert!(
+        status == Some(0) && verdict.contains("no record was reordered, orders has 1 record, no wait exceeded 30.0 s"),
+        "{verdict}"
+    );
     let (status, verdict) = send_until_acknowledged(&["--count", "orders=2"]);
-    assert!(status == Some(1) && verdict.contains("NOT MET: orders has 1 records, and not 2"), "{verdict}");
+    assert!(status == Some(1) && verdict.contains("FAILED: orders has 1 record instead of 2"), "{verdict}");
     let (status, verdict) = send_until_acknowledged(&["--each", "orders=parcels"]);
-    assert!(status == Some(1) && verdict.contains("parcels has not one record for each of orders: 1 missing (hello)"), "{verdict}");
+    let expected = "expected one record in parcels for each record in orders";
+    assert!(status == Some(1) && verdict.contains(expected) && verdict.contains("1 missing (hello)"), "{verdict}");
     let (status, verdict) = send_until_acknowledged(&["--each", "parcels=orders"]);
-    assert!(status == Some(1) && verdict.contains("parcels has no records, so nothing could become one of orders"), "{verdict}");
+    assert!(
+        status == Some(1) && verdict.contains("parcels has no records, so there is nothing to compare with orders"),
+        "{verdict}"
+    );
 }
 
 #[test]
 fn an_answer_is_harmed_for_one_topic_and_the_verdict_is_json() {
-    let (status, verdict) = send_until_acknowledged(&["--json", "--answer", "Produce=drop,topic=orders-0"]);
+    let (status, verdict) = send_until_acknowledged(&["--json", "--response-fault", "Produce=drop,topic=orders-0"]);
     let verdict: serde_json::Value = serde_json::from_str(&verdict).expect("nothing else is printed");
     assert_eq!((status, &verdict["met"], &verdict["doubled"]["orders-0"]), (Some(1), &false.into(), &1.into()));
-    let (status, verdict) = send_until_acknowledged(&["--answer", "Produce=drop,topic=parcels"]);
-    assert!(status == Some(1) && verdict.contains("a fault never happened"), "{verdict}");
-    let (status, said) = tribunal_test(&["--answer", "Produce=drop,group=packers", "--", "true"]);
-    assert!(status == Some(2) && said.contains("the requests of Produce name no group"), "{said}");
+    let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop,topic=parcels"]);
+    assert!(status == Some(1) && verdict.contains("a fault never took effect"), "{verdict}");
+    let (status, said) = tribunal_test(&["--response-fault", "Produce=drop,group=packers", "--", "true"]);
+    assert!(status == Some(2) && said.contains("Produce requests do not contain a group"), "{said}");
 }
 
 #[test]
 fn each_answer_of_one_api_is_harmed_by_all_its_faults() {
     for order in [["Produce=1ms,times=always", "Produce=drop"], ["Produce=drop", "Produce=1ms,times=always"]] {
-        let (status, verdict) = send_until_acknowledged(&["--answer", order[0], "--answer", order[1]]);
-        let harmed = |text: &str| verdict.contains(&format!("answers by `{text}"));
-        assert!(harmed("Produce=1ms,times=always`: 2") && harmed("Produce=drop`: 1"), "{verdict}");
-        assert!(status == Some(1) && verdict.contains("records are stored twice"), "{verdict}");
+        let (status, verdict) = send_until_acknowledged(&["--response-fault", order[0], "--response-fault", order[1]]);
+        let harmed = |text: &str| verdict.contains(&format!("injected   `{text}"));
+        assert!(
+            harmed("Produce=1ms,times=always` affected 2 responses") && harmed("Produce=drop` affected 1 response"),
+            "{verdict}"
+        );
+        assert!(status == Some(1) && verdict.contains("records were stored more than once"), "{verdict}");
     }
 }
 
 #[test]
 fn a_run_with_a_harmed_answer_runs_again_without_the_command() {
     let file = std::env::temp_dir().join(format!("tribunal-application-{}.session", std::process::id())).display().to_string();
-    let (status, verdict) = send_until_acknowledged(&["--answer", "Produce=drop", "--session", &file]);
-    assert!(status == Some(1) && verdict.contains("run it again with `tribunal replay`"), "{verdict}");
+    let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop", "--session", &file]);
+    assert!(status == Some(1) && verdict.contains("Replay it with `tribunal replay`"), "{verdict}");
     let replay = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["replay", &file]).output().expect("it runs");
     drop(std::fs::remove_file(&file));
-    assert!(replay.status.success() && replay.stdout.starts_with(b"the same "), "{replay:?}");
+    assert!(replay.status.success() && replay.stdout.starts_with(b"PASSED: the replay produced the same "), "{replay:?}");
 }
 
 #[test]
@@ -116,13 +129,17 @@ fn the_last_values_of_a_topic_are_those_of_a_file() {
     let file = std::env::temp_dir().join(format!("tribunal-expected-{}.txt", std::process::id())).display().to_string();
     std::fs::write(&file, "cup=3\n").expect("it can be written");
     let (status, verdict) = send_until_acknowledged(&["--expect", &format!("orders={file}")]);
-    assert!(status == Some(1) && verdict.contains("orders has other values: cup is missing; 1 records have no key"), "{verdict}");
+    assert!(
+        status == Some(1)
+            && verdict.contains("the last values in orders are not as expected: cup is missing; found 1 record without a key"),
+        "{verdict}"
+    );
     std::fs::write(&file, "cup\n").expect("it can be written");
     let (status, said) = tribunal_test(&["--expect", &format!("orders={file}"), "--", "true"]);
-    assert!(status == Some(2) && said.contains(":1: there is no value for `cup`"), "{said}");
+    assert!(status == Some(2) && said.contains(":1: missing value for `cup`"), "{said}");
     // `--record` must not overwrite a file that the command reads.
     let (status, said) = tribunal_test(&["--record", &file, "--", "cat", &file]);
-    assert!(status == Some(2) && said.contains("is read by the test, and would be replaced"), "{said}");
+    assert!(status == Some(2) && said.contains("is an input of the test and would be overwritten"), "{said}");
     drop(std::fs::remove_file(&file));
 }
 
@@ -148,11 +165,11 @@ fn an_interrupted_test_ends_its_command_and_keeps_the_run() {
 #[test]
 fn a_command_that_tests_nothing_is_not_met() {
     let (status, said) = tribunal_test(&["--", "true"]);
-    assert!(status == Some(1) && said.contains("it never connected"), "{said}");
+    assert!(status == Some(1) && said.contains("the application never connected"), "{said}");
     let (status, said) = tribunal_test(&["--timeout", "1", "--", "sleep", "30"]);
-    assert!(status == Some(1) && said.contains("did not end, and was stopped"), "{said}");
+    assert!(status == Some(1) && said.contains("exceeded --timeout and was killed"), "{said}");
     let (status, said) = tribunal_test(&["--", "no-such-program"]);
-    assert!(status == Some(2) && said.contains("`no-such-program` cannot be started"), "{said}");
-    let (status, said) = tribunal_test(&["--answer", "Offsets=drop", "--", "true"]);
-    assert!(status == Some(2) && said.contains("there is no API `Offsets`"), "{said}");
+    assert!(status == Some(2) && said.contains("cannot start `no-such-program`"), "{said}");
+    let (status, said) = tribunal_test(&["--response-fault", "Offsets=drop", "--", "true"]);
+    assert!(status == Some(2) && said.contains("unknown API `Offsets`"), "{said}");
 }

@@ -164,13 +164,13 @@ fn an_exercise_is_graded_on_each_save_and_enter_shows_the_run_that_missed_it() {
     let folder = std::env::temp_dir().join(format!("tribunal-watch-{}", std::process::id()));
     let file = folder.join("06-durable.toml");
     let mut terminal = Terminal::open(&["learn", "--dir", folder.to_str().expect("a plain name"), "watch", "06-durable"]);
-    terminal.wait_for("the result of the starter", |screen| screen.contains("Enter shows the run."));
+    terminal.wait_for("the result of the starter", |screen| screen.contains("Press Enter to open the run."));
     terminal.press("\r");
     terminal.wait_for("the run at its step", |screen| screen.contains("tribunal watch 06-lost-ack") && screen.contains("doomed"));
     terminal.press("q");
-    terminal.wait_for("the result again", |screen| screen.contains("Enter shows the run."));
+    terminal.wait_for("the result again", |screen| screen.contains("Press Enter to open the run."));
     std::fs::write(&file, "set = { \"producer.p1.acks\" = ").expect("the file is there");
-    terminal.wait_for("a mistake, and no end", |screen| screen.contains("this is not TOML") && screen.contains("Ctrl-C ends"));
+    terminal.wait_for("a mistake, and no end", |screen| screen.contains("invalid TOML") && screen.contains("Ctrl-C to quit"));
     let answer = "set = { \"producer.p1.acks\" = \"all\", \"topic.orders.min.insync.replicas\" = 2 }";
     std::fs::write(&file, answer).expect("the file is there");
     terminal.wait_for("the note after passing", |screen| screen.contains("Next: 00-who-leads"));

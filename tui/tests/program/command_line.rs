@@ -58,8 +58,8 @@ fn the_lost_ack_is_shown_and_its_rule_keeps_the_record() {
     assert_eq!(status(&output), 0, "{}", printed(&output));
     let text = printed(&output);
     assert!(text.contains("any-ack-durable"), "{text}");
-    assert!(text.contains("1 acknowledged record is lost, as lost-ack expects (violated: any-ack-durable)"), "{text}");
-    assert!(text.contains("keeps the record meets its expectations") || text.contains("met: lost-ack under the rule"), "{text}");
+    assert!(text.contains("1 violated: any-ack-durable\nPASSED: 1 acknowledged record was lost, as lost-ack expects."), "{text}");
+    assert!(text.contains("PASSED: lost-ack (alternative `acks=all`) violated no check."), "{text}");
     assert!(text.contains("acks=all"), "{text}");
 }
 
@@ -77,7 +77,7 @@ fn a_guided_story_is_told_and_answered_without_a_terminal() {
     let output = child.wait_with_output().expect("it ends");
     let text = printed(&output);
     assert_eq!(status(&output), 0, "{text}");
-    assert!(text.is_ascii() && text.ends_with("2 of 2 answers right.\n"), "{text}");
+    assert!(text.is_ascii() && text.ends_with("2 of 2 answered correctly.\n"), "{text}");
 }
 
 #[test]
@@ -141,7 +141,7 @@ fn a_trace_is_saved_judged_compared_and_explained() {
 
     let judged = tribunal(&["check", &path(&one)]);
     assert_eq!(status(&judged), 0, "{}", printed(&judged));
-    assert!(printed(&judged).contains("not-exercised no-stale-commit no offset was committed\n"), "{}", printed(&judged));
+    assert!(printed(&judged).contains("not exercised  no-stale-commit no offset was committed\n"), "{}", printed(&judged));
     assert_eq!(status(&tribunal(&["diff", &path(&one), &path(&one)])), 0);
     let differing = tribunal(&["diff", &path(&one), &path(&two)]);
     assert_eq!(status(&differing), 1);
@@ -163,10 +163,10 @@ fn a_trace_is_saved_judged_compared_and_explained() {
 fn a_record_is_followed_by_place_or_key() {
     let by_key = tribunal(&["explain", "06-lost-ack", "--follow", "key=E"]);
     assert_eq!(status(&by_key), 0, "{}", printed(&by_key));
-    assert!(printed(&by_key).contains("No replica has it any more"), "{}", printed(&by_key));
+    assert!(printed(&by_key).contains("No replica has the record anymore"), "{}", printed(&by_key));
     assert_eq!(printed(&tribunal(&["explain", "06-lost-ack", "--follow", "orders-0@1"])), printed(&by_key));
     for (record, expected) in
-        [("orders-0@99", "no leader appended"), ("orders", "this is not a record"), ("orders-0@x", "this is not a record")]
+        [("orders-0@99", "no leader appended"), ("orders", "invalid record reference"), ("orders-0@x", "invalid record reference")]
     {
         let refused = tribunal(&["explain", "06-lost-ack", "--follow", record]);
         assert_eq!(status(&refused), 2, "{record}");
@@ -231,8 +231,8 @@ fn a_run_without_expectations_does_not_lose_a_promised_record_in_silence() {
     let output = tribunal(&run);
     let text = printed(&output);
     assert_eq!(status(&output), 0, "{text}");
-    assert!(text.contains("warning: a promise is broken (acks-all-durable"), "{text}");
-    assert!(text.contains("unjudged: 1 acknowledged record is lost"), "{text}");
+    assert!(text.contains("warning: the run violated the checks acks-all-durable"), "{text}");
+    assert!(text.contains("NO VERDICT: 1 acknowledged record was lost"), "{text}");
     assert_eq!(status(&tribunal(&[&run[..], &["--strict"]].concat())), 1);
 }
 
@@ -265,7 +265,7 @@ fn every_consumer_is_shown_or_counted() {
     for reader in ["ward reads", "screen reads", "nurse reads"] {
         assert!(small.contains(reader), "{small}");
     }
-    assert!(frame("60x20").contains("+3 readers"), "{}", frame("60x20"));
+    assert!(frame("60x20").contains("+3 consumers"), "{}", frame("60x20"));
 }
 
 #[test]
@@ -282,7 +282,7 @@ fn the_logs_show_the_offset_of_a_violated_check() {
 #[test]
 fn records_of_groups_are_decoded_everywhere() {
     let run = printed(&tribunal(&["run", "03-commit-crash", "--all"]));
-    assert!(run.contains("appends __consumer_offsets-3 record 3 e0 (packers orders-0)"), "{run}");
+    assert!(run.contains("appends offset 3 to __consumer_offsets-3 in epoch 0 (packers orders-0)"), "{run}");
     let dump = printed(&tribunal(&["dump", "03-commit-crash", "--at", "10s", "--log", "__consumer_offsets-3@b2"]));
     assert!(dump.contains(" key: packers orders-0 payload: StoredOffset { offset: 10,"), "{dump}");
 }
@@ -300,7 +300,7 @@ fn a_trace_is_written_to_plain_files_only_and_read_as_what_it_is() {
     if cfg!(unix) {
         let device = tribunal(&["run", "06", "--quiet", "--trace", "/dev/null"]);
         assert_eq!(status(&device), 2, "{}", printed(&device));
-        assert!(printed(&device).contains("no plain file"), "{}", printed(&device));
+        assert!(printed(&device).contains("not a regular file"), "{}", printed(&device));
     }
 }
 
@@ -348,12 +348,12 @@ fn the_metadata_log_is_dumped_with_its_records_decoded() {
 #[test]
 fn an_error_of_dump_lists_what_exists() {
     for (at, log, expected) in [
-        ("100", "orders-0@b9", "there is no server `b9`"),
-        ("100", "orders-0@p1", "only servers"),
-        ("858", "orders-7@b1", "b1 has no log of orders-7"),
-        ("858", "orders-0@k1", "k1 has no log of orders-0"),
-        ("100", "orders-0@b1", "no partition `orders-0`"),
-        ("99999", "orders-0@b1", "the last one is"),
+        ("100", "orders-0@b9", "unknown server `b9`"),
+        ("100", "orders-0@p1", "only brokers and controllers have disks"),
+        ("858", "orders-7@b1", "b1 has no log for orders-7"),
+        ("858", "orders-0@k1", "k1 has no log for orders-0"),
+        ("100", "orders-0@b1", "partition `orders-0` does not exist"),
+        ("99999", "orders-0@b1", "the last step is"),
         ("soon", "orders-0@b1", "not a step or a time"),
     ] {
         let output = tribunal(&["dump", "06-lost-ack", "--at", at, "--log", log]);
@@ -366,8 +366,8 @@ fn an_error_of_dump_lists_what_exists() {
 fn the_museum_prints_one_exhibit_in_detail() {
     let one = tribunal(&["museum", "r1", "--seeds", "0..3"]);
     assert_eq!(status(&one), 0, "{}", printed(&one));
-    let many = "truncation=kip-279  holds with 3 of 3 seeds";
-    for expected in ["What goes wrong", "What ends it", "Read more", "KIP-101", "tribunal watch r1-truncate-hw", many] {
+    let many = "truncation=kip-279  passed with 3 of 3 seeds";
+    for expected in ["\nFaults\n", "\nFix\n", "\nFurther reading\n", "KIP-101", "tribunal watch r1-truncate-hw", many] {
         assert!(printed(&one).contains(expected), "{expected}\n{}", printed(&one));
     }
     let none = tribunal(&["museum", "r1-truncate-h"]);
@@ -385,7 +385,7 @@ fn a_misspelt_scenario_has_a_suggestion_and_luck_can_be_set() {
     assert_eq!(status(&output), 2);
     assert!(printed(&output).contains("did you mean `06-lost-ack`?"), "{}", printed(&output));
     let hash = |luck: &str| {
-        let output = tribunal(&["run", "r1", "--json", "--luck", luck, "--set", "truncation=kip-279"]);
+        let output = tribunal(&["run", "r1", "--json", "--randomness", luck, "--set", "truncation=kip-279"]);
         let object: serde_json::Value = serde_json::from_slice(&output.stdout).expect("one JSON object");
         assert_eq!(object["met"], true, "a rule holds with any luck: {object}");
         object["hash"].clone()
@@ -428,7 +428,7 @@ fn the_book_is_written_as_web_pages() {
     let folder = scratch("book").join("new");
     let output = tribunal(&["book", "06", "--html", &folder.to_string_lossy()]);
     let page = folder.join("06-lost-ack.html");
-    assert_eq!((status(&output), printed(&output)), (0, format!("The book is in {}\n", page.display())));
+    assert_eq!((status(&output), printed(&output)), (0, format!("Wrote the book to {}\n", page.display())));
     let text = std::fs::read_to_string(page).expect("the page was written");
     assert!(text.contains("<h2 id=\"the-run\">The run</h2>"), "{text}");
     // The output path is a file instead of a directory.
@@ -485,14 +485,14 @@ fn a_recording_without_frames_or_a_place_to_write_is_refused() {
         let text = printed(&output).split_whitespace().filter(|word| *word != "│").collect::<Vec<_>>().join(" ");
         assert!(text.contains(words), "{arguments:?}: {text}");
     };
-    refused(&["--from", "885", "--to", "895"], "there is nothing to record from step 885 to step 895");
-    refused(&["--from", "885", "--to", "895"], "stops at: 884, 908");
+    refused(&["--from", "885", "--to", "895"], "there are no key events to record between step 885 and step 895");
+    refused(&["--from", "885", "--to", "895"], "are at these steps: 884, 908");
     refused(&["--from", "900", "--to", "800"], "would end at step 800, before it begins at step 900");
     refused(&["--from", "999999"], "there is no step 999999");
     refused(&["--from", "soon"], "`soon` is not a step or a time");
-    refused(&["--format", "text", "--to", "900"], "--to ends a recording");
-    refused(&["--format", "text", "--only", "850,900"], "--only chooses several frames");
-    refused(&["--seconds", "10"], "--seconds is the length of a moving picture");
+    refused(&["--format", "text", "--to", "900"], "--to cannot be used with this format");
+    refused(&["--format", "text", "--only", "850,900"], "--only selects several frames");
+    refused(&["--seconds", "10"], "--seconds applies only to animations");
     refused(&["-o", "no/such/folder/a.cast"], "cannot write no/such/folder/a.cast");
 }
 
@@ -500,7 +500,7 @@ fn a_recording_without_frames_or_a_place_to_write_is_refused() {
 fn a_failing_run_is_made_small_and_the_file_shows_it() {
     let file = scratch("small").join("small.toml");
     let small = tribunal(&["shrink", "06-lost-ack", "--lost", "-o", &file.to_string_lossy()]);
-    assert_eq!((status(&small), printed(&small).contains("2 faults, 1 client")), (0, true), "{}", printed(&small));
+    assert_eq!((status(&small), printed(&small).contains("2 faults and 1 client")), (0, true), "{}", printed(&small));
     let again = tribunal(&["run", &file.to_string_lossy(), "--quiet"]);
     assert_eq!(status(&again), 0, "{}", printed(&again));
 
@@ -509,7 +509,7 @@ fn a_failing_run_is_made_small_and_the_file_shows_it() {
 
     let unknown = tribunal(&["shrink", "06-lost-ack", "--check", "acks-al-durable"]);
     assert_eq!(status(&unknown), 2);
-    assert!(printed(&unknown).contains("(`acks-all-durable`?)"), "{}", printed(&unknown));
+    assert!(printed(&unknown).contains("(did you mean `acks-all-durable`?)"), "{}", printed(&unknown));
     let calm = tribunal(&["shrink", "01-one-log"]);
     assert_eq!(status(&calm), 2);
     assert!(printed(&calm).contains("violates no check"), "{}", printed(&calm));
@@ -528,7 +528,7 @@ fn results_of_several_machines_are_joined() {
     // One shard is missing, so the result must not look like a search without failures.
     let alone = tribunal(&["merge", &first]);
     assert_eq!(status(&alone), 1);
-    assert!(printed(&alone).contains("3 seeds of 6 did not run: 1, 3, 5"), "{}", printed(&alone));
+    assert!(printed(&alone).contains("3 of 6 seeds did not run: 1, 3, 5"), "{}", printed(&alone));
     part("1/2", &second);
     let both = tribunal(&["merge", &first, &second, "--json"]);
     assert_eq!(status(&both), 0, "{}", printed(&both));
@@ -542,12 +542,12 @@ fn results_of_several_machines_are_joined() {
 
     // A file that is passed twice counts once, and results from a different scenario are rejected.
     let twice = tribunal(&["merge", &first, &second, &first]);
-    assert!(printed(&twice).contains("count once") && printed(&twice).contains("6 seeds"), "{}", printed(&twice));
+    assert!(printed(&twice).contains("is counted only once") && printed(&twice).contains("6 seeds"), "{}", printed(&twice));
     let other = path("other.jsonl");
     tribunal(&["explore", "06-lost-ack", "--seeds", "0..2", "--results", &other]);
     let mixed = tribunal(&["merge", &first, &other]);
     assert_eq!(status(&mixed), 2);
-    assert!(printed(&mixed).contains("different runs"), "{}", printed(&mixed));
+    assert!(printed(&mixed).contains("different searches"), "{}", printed(&mixed));
     assert_eq!(status(&tribunal(&["merge", &path("nothing")])), 2);
 }
 
@@ -561,12 +561,12 @@ fn a_search_goes_on_where_it_was_killed() {
     // Simulate a search that was killed while it was writing the last line.
     std::fs::write(&file, &text[..text.len() - 20]).expect("it can be written");
     let merged = tribunal(&["merge", &path]);
-    assert!(printed(&merged).contains("is not whole") && status(&merged) == 1, "{}", printed(&merged));
+    assert!(printed(&merged).contains("is incomplete") && status(&merged) == 1, "{}", printed(&merged));
     let again = search();
     assert!(printed(&again).contains("4 seeds, 0 failed"), "{}", printed(&again));
     assert_eq!(status(&tribunal(&["merge", &path])), 0);
     // The search is already complete, so no seed runs again and the results are kept.
     assert!(printed(&search()).contains("4 seeds, 0 failed"));
     let refused = tribunal(&["explore", "08-cut-leader", "--seeds", "0..4", "--results", &path]);
-    assert!(status(&refused) == 2 && printed(&refused).contains("another search"), "{}", printed(&refused));
+    assert!(status(&refused) == 2 && printed(&refused).contains("a different search"), "{}", printed(&refused));
 }

@@ -38,9 +38,12 @@ fn the_history_of_a_run_is_written_and_judged_as_the_run_is() {
     assert_eq!(status, Some(0));
     let (status, printed, _) = tribunal(&["check", &path]);
     assert_eq!(status, Some(1), "{printed}");
-    assert!(printed.contains("violated      unseen: An acknowledged record was never read by anybody.\n"), "{printed}");
-    assert!(printed.contains("p1 in line ") && printed.contains("sent value 1 of orders-0 (offset 1)\n"), "{printed}");
-    assert!(printed.ends_with("NOT VALID: 6 operations · 2 records acknowledged, 0 failed, 0 unknown · 2 read\n"), "{printed}");
+    assert!(printed.contains("violated       unseen: An acknowledged record was never read by any consumer.\n"), "{printed}");
+    assert!(printed.contains("p1 on line ") && printed.contains("sent value 1 of orders-0 (offset 1)\n"), "{printed}");
+    assert!(
+        printed.ends_with("FAILED: the history is invalid · 6 operations · 2 records acknowledged, 0 failed, 0 unknown · 2 read\n"),
+        "{printed}"
+    );
 
     let (status, ..) = tribunal(&["run", "02-grow", "--json", "--history", &path]);
     assert_eq!(status, Some(0));
@@ -55,11 +58,14 @@ fn only_what_was_tested_is_valid() {
     assert_eq!(tribunal(&["check", &file("clean.edn", CLEAN)]).0, Some(0));
     let (status, printed, _) = tribunal(&["check", &file("empty.edn", "")]);
     assert_eq!(status, Some(1));
-    assert!(printed.contains("NOT TESTED: the history has no operation · 0 operations"), "{printed}");
+    assert!(printed.contains("NOT TESTED: the history contains no operations · 0 operations"), "{printed}");
     let sends: String = CLEAN.lines().take(2).collect();
     let (status, printed, _) = tribunal(&["check", &file("sends.edn", &sends), "--json"]);
     let judged: Value = serde_json::from_str(&printed).expect("one JSON object");
-    assert_eq!((status, &judged["valid"], &judged["untested_because"]), (Some(1), &"unknown".into(), &"no record was read".into()));
+    assert_eq!(
+        (status, &judged["valid"], &judged["untested_because"]),
+        (Some(1), &"unknown".into(), &"no records were read".into())
+    );
 }
 
 #[test]
@@ -67,17 +73,20 @@ fn a_broken_history_is_judged_up_to_the_line_that_is_named() {
     let path = file("broken.edn", &format!("{CLEAN}{{:process 0, :type :ok, :f :send, :value [[:send 0 [1 2]]]}}\n"));
     let (status, printed, message) = tribunal(&["check", &path]);
     assert_eq!(status, Some(2), "{printed}");
-    assert!(printed.contains("valid: 2 operations before line 5 · 1 record acknowledged"), "{printed}");
-    assert!(message.contains("broken.edn:5: process 0 completes") && message.contains("before that line are judged"), "{message}");
+    assert!(printed.contains("the history is valid · 2 operations before line 5 · 1 record acknowledged"), "{printed}");
+    assert!(
+        message.contains("broken.edn:5: process 0 completes") && message.contains("before this line were checked"),
+        "{message}"
+    );
 
     let (status, printed, _) = tribunal(&["check", &file("deep.edn", &format!("{CLEAN}{}", "[".repeat(100_000))), "--json"]);
     let judged: Value = serde_json::from_str(&printed).expect("one JSON object");
     assert_eq!((status, &judged["error"]["line"], &judged["operations"]), (Some(2), &5.into(), &2.into()));
 
     let (status, _, message) = tribunal(&["check", "no/such.edn"]);
-    assert!(status == Some(2) && message.contains("no/such.edn: cannot be read"), "{message}");
+    assert!(status == Some(2) && message.contains("cannot read no/such.edn"), "{message}");
     let (status, _, message) = tribunal(&["check", "no/such.trace", "--ww-deps"]);
-    assert!(status == Some(2) && message.contains("--ww-deps is for histories"), "{message}");
+    assert!(status == Some(2) && message.contains("--ww-deps applies only to Jepsen histories"), "{message}");
 }
 
 /// Writing to `/dev/full` simulates a full disk.
@@ -86,8 +95,8 @@ fn a_broken_history_is_judged_up_to_the_line_that_is_named() {
 fn a_full_disk_does_not_take_away_the_verdict() {
     let (status, printed, message) = tribunal(&["run", "02-grow", "--quiet", "--history", "/dev/full"]);
     assert_eq!(status, Some(2), "{printed}");
-    assert!(printed.starts_with("met: "), "{printed}");
-    assert!(message.contains("/dev/full: cannot be written: No space left on device"), "{message}");
+    assert!(printed.ends_with("\nPASSED: grow violated no check.\n"), "{printed}");
+    assert!(message.contains("cannot write /dev/full: No space left on device"), "{message}");
 }
 
 #[test]

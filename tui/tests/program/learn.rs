@@ -122,14 +122,14 @@ fn a_mistake_has_its_place_and_a_suggestion() {
         ("06-durable", "set = { producer.p1.acks = \"all\" }", 1, "write the whole key in quotes"),
         ("06-durable", "set = 1", 1, "`set` must be a table"),
         ("06-durable", "set = { \"producer.p1.acks\" = all }", 1, "in quotes"),
-        ("06-durable", "seed = 4", 1, "it has `set`"),
-        ("06-durable", "\"producer.p1.acks\" = \"all\"", 1, "settings are below a line [set]"),
+        ("06-durable", "seed = 4", 1, "this exercise accepts `set`"),
+        ("06-durable", "\"producer.p1.acks\" = \"all\"", 1, "put settings below a [set] line"),
         ("00-who-leads", "[[faults]]\nat = \"6s\"", 1, "add `crash`"),
-        ("00-who-leads", "[[faults]]\nat = \"6s\"\ncrash = [\"b1\", \"b2\"]", 3, "strikes one process"),
-        ("00-who-leads", "[[faults]]\nat = \"6s\"\n\n[[faults]]\ncrash = \"b2\"", 1, "does nothing"),
-        ("00-who-leads", "[[faults]]\nat = \"6s\"\ncrash = \"b9\"", 3, "there is no process `b9`"),
-        ("07-old-rule", "seed = -1", 1, "whole number"),
-        ("07-old-rule", "# one\n# two\nsede = 4", 3, "it has `seed`"),
+        ("00-who-leads", "[[faults]]\nat = \"6s\"\ncrash = [\"b1\", \"b2\"]", 3, "must target exactly one process"),
+        ("00-who-leads", "[[faults]]\nat = \"6s\"\n\n[[faults]]\ncrash = \"b2\"", 1, "has no action"),
+        ("00-who-leads", "[[faults]]\nat = \"6s\"\ncrash = \"b9\"", 3, "unknown process `b9`"),
+        ("07-old-rule", "seed = -1", 1, "non-negative integer"),
+        ("07-old-rule", "# one\n# two\nsede = 4", 3, "this exercise accepts `seed`"),
     ];
     for (id, answer, line, words) in cases {
         let mistake = graded(find(id), answer).expect_err(answer);
@@ -146,12 +146,20 @@ fn an_answer_in_rust_that_does_not_compile_says_where_and_why() {
     let head = "pub fn lowest_end(leader_end: Offset, followers: &[FollowerProgress], counting: BrokerSet) -> Offset {";
     let cases = [
         (format!("use kafka::*;\n{head}\n    leader_end.0\n}}"), 3, "mismatched types"),
-        (format!("use kafka::*;\n{head}\n    std::time::Instant::now();\n    leader_end\n}}"), 3, "no `std`, and so no clock"),
-        (format!("use kafka::*;\nuse std::collections::HashMap;\n{head}\n    leader_end\n}}"), 2, "Collections are in `kafka`"),
-        (format!("use kafka::*;\n\nextern crate std;\n{head} leader_end }}"), 3, "cannot have `extern`"),
-        (format!("use kafka::*;\n{head}\n    unsafe {{ leader_end }}\n}}"), 3, "cannot have `unsafe`"),
-        ("use kafka::*;\n".to_owned(), 1, "as in the starter: pub fn lowest_end(leader_end: Offset"),
-        ("use kafka::*;\npub fn lowest_end() -> Offset { Offset(1) }".to_owned(), 1, "with its parameters and its result"),
+        (format!("use kafka::*;\n{head}\n    std::time::Instant::now();\n    leader_end\n}}"), 3, "cannot use `std`, clocks"),
+        (
+            format!("use kafka::*;\nuse std::collections::HashMap;\n{head}\n    leader_end\n}}"),
+            2,
+            "Import collections from `kafka`",
+        ),
+        (format!("use kafka::*;\n\nextern crate std;\n{head} leader_end }}"), 3, "cannot use `extern`"),
+        (format!("use kafka::*;\n{head}\n    unsafe {{ leader_end }}\n}}"), 3, "cannot use `unsafe`"),
+        ("use kafka::*;\n".to_owned(), 1, "from the starter file: pub fn lowest_end(leader_end: Offset"),
+        (
+            "use kafka::*;\npub fn lowest_end() -> Offset { Offset(1) }".to_owned(),
+            1,
+            "with its original parameters and return type",
+        ),
     ];
     for (answer, line, words) in cases {
         let mistake = graded(exercise, &answer).expect_err(&answer);
@@ -219,11 +227,11 @@ fn a_student_begins_fails_asks_for_hints_and_passes() {
 #[test]
 fn a_student_may_choose_an_exercise_and_has_seeds_of_their_own() {
     let student = Student::new("chooses");
-    assert!(student.learn(&["--salt", "alice", "next", "old-rule"]).1.contains("Your seeds begin at "));
+    assert!(student.learn(&["--salt", "alice", "next", "old-rule"]).1.contains("Your seeds start at "));
     assert!(student.learn(&[]).1.contains("next    07-old-rule"));
     student.write("07-old-rule.toml", "seed = 22");
     let (status, text) = student.learn(&["check"]);
-    assert!(status == 1 && text.contains("your seeds begin at "), "{text}");
+    assert!(status == 1 && text.contains("your seeds start at "), "{text}");
     (0..3).for_each(|_| drop(student.learn(&["hint"])));
     student.write("07-old-rule.toml", student.learn(&["solution"]).1);
     let (status, text) = student.learn(&["check"]);
@@ -253,16 +261,16 @@ fn a_file_that_cannot_be_read_gets_a_sentence_and_the_progress_stays() {
         assert_eq!(student.read("tribunal-learn.txt"), "passed 06-durable 2026-12-01\n");
     };
     student.write("06-durable.toml", b"set = \xff");
-    fails("not text in UTF-8");
+    fails("not valid UTF-8 text");
     student.write("06-durable.toml", vec![b'#'; (1 << 20) + 1]);
     fails("larger than 1 MB");
     student.write("06-durable.toml", "set = { \"producer.p1.ac");
-    fails("not TOML");
+    fails("invalid TOML");
     student.write("06-durable.toml", "\u{1b}[2J = 1");
-    fails("not TOML");
+    fails("invalid TOML");
     fs::remove_file(student.path("06-durable.toml")).expect("it is there");
     fs::create_dir(student.path("06-durable.toml")).expect("the name is free");
-    fails("not a file");
+    fails("not a regular file");
 }
 
 #[test]
@@ -273,7 +281,7 @@ fn a_progress_that_cannot_be_read_is_not_replaced() {
     let solution = Exercise::find(&Exercise::all(), "06-durable").expect("there is this exercise").solution.clone();
     student.write("06-durable.toml", solution);
     let (status, text) = student.learn(&["check", "6"]);
-    assert!(status == 0 && text.contains("no progress is saved"), "{text}");
+    assert!(status == 0 && text.contains("progress will not be saved"), "{text}");
     assert_eq!(fs::read(student.path("tribunal-learn.txt")).expect("it is there"), noise);
     assert!(Path::new(&student.0).exists());
 }
@@ -282,13 +290,13 @@ fn a_progress_that_cannot_be_read_is_not_replaced() {
 fn a_function_in_rust_that_loses_a_record_leaves_its_run_for_the_screen() {
     let student = Student::new("rust");
     let (status, text) = student.learn(&["check", "high-watermark"]);
-    assert!(status == 1 && text.contains("It is not solved yet"), "{text}");
+    assert!(status == 1 && text.contains("Not passed yet."), "{text}");
     let starter = student.read("06-high-watermark.rs");
     assert!(starter.contains("    kafka::lowest_end(leader_end, followers, counting)\n"), "{starter}");
     student.write("06-high-watermark.rs", starter.replace("kafka::lowest_end(leader_end, followers, counting)", "leader_end"));
     let (status, text) = student.learn(&["check", "high-watermark"]);
     assert!(
-        status == 1 && text.contains("Your answer: ") && text.contains("tribunal watch 06-high-watermark.trace --at "),
+        status == 1 && text.contains("Your result: ") && text.contains("tribunal watch 06-high-watermark.trace --at "),
         "{text}"
     );
     let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
@@ -297,7 +305,7 @@ fn a_function_in_rust_that_loses_a_record_leaves_its_run_for_the_screen() {
     // A receipt contains the source code, which the teacher's grader compiles and runs again.
     assert_eq!(student.learn(&["receipt", "alice"]).0, 0);
     let (status, table) = student.learn(&["grade", ".", "--csv"]);
-    let rows = table.lines().filter(|line| !line.starts_with("left out")).count();
+    let rows = table.lines().filter(|line| !line.starts_with("skipped files")).count();
     assert!(status == 0 && rows == 2 && table.contains("missed"), "{table}");
 }
 
@@ -308,7 +316,7 @@ fn without_a_compiler_one_sentence_says_so() {
     let output = program.args(["learn", "check", "high-watermark"]).current_dir(&student.0).env("PATH", "").output();
     let output = output.expect("the binary was built");
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(output.status.code() == Some(2) && text.contains("there is no compiler `rustc` here"), "{text}");
+    assert!(output.status.code() == Some(2) && text.contains("the compiler `rustc` was not found"), "{text}");
 }
 
 #[test]
@@ -358,7 +366,7 @@ fn receipts_are_found_as_students_send_them() {
     for name in ["ben", "carla", "DORA", "berta", "fritz", "georg"] {
         assert!(table.contains(&format!("{name}: 0 of")), "{name} is missing: {table}");
     }
-    assert!(table.contains("left out, since these are no receipts: notes.txt"), "{table}");
+    assert!(table.contains("skipped files that are not receipts: notes.txt"), "{table}");
 }
 
 /// If an answer changes after it has passed, it is graded again before its status is shown.
@@ -371,7 +379,7 @@ fn a_spoiled_answer_is_no_longer_passed() {
     let state = || student.learn(&[]).1.lines().find(|line| line.contains("01-how-long")).map(|line| line.trim().to_owned());
     assert!(state().is_some_and(|line| line.starts_with("passed")));
     answer("8900");
-    assert!(state().is_some_and(|line| line.starts_with("missed")));
+    assert!(state().is_some_and(|line| line.starts_with("failed")));
     answer("7000");
     assert_eq!(student.learn(&["check", "01"]).0, 0);
     assert!(state().is_some_and(|line| line.starts_with("passed")));
@@ -407,7 +415,7 @@ fn passes_as_then(earlier: &[Exercise], course: u32, version: &str) {
     student.write("tribunal-learn.txt", &progress);
     for exercise in earlier {
         let (status, text) = student.learn(&["check", exercise.id]);
-        assert!(status == 0 && text.contains("Passed, as an earlier release asked it."), "{text}");
+        assert!(status == 0 && text.contains("Passed an earlier version of this exercise"), "{text}");
         assert_ne!(newcomer.learn(&["check", exercise.id]).0, 0, "{}: today it asks for more", exercise.id);
         assert!(student.learn(&[]).1.contains(&format!("passed  {}", exercise.id)));
     }
@@ -431,7 +439,8 @@ fn a_shop_grows_and_keeps_what_its_owner_wrote() {
     let (status, text) = student.learn(&["check", "shop"]);
     assert!(status == 0 && text.contains("Next: 02-shop-packers"), "{text}");
     let (_, text) = student.learn(&["next", "shop"]);
-    assert!(text.contains("On a bad day your shop has ") && text.contains("packed twice"), "{text}");
+    let text = text.replace('\n', " ");
+    assert!(text.contains("With two crashes, your shop has ") && text.contains("packed twice"), "{text}");
     let grown = student.read("shop.toml");
     assert!(grown.starts_with(&mine) && grown.contains("id = \"packer\""), "{grown}");
     student.learn(&["next", "shop"]);
@@ -443,8 +452,8 @@ fn a_shop_grows_and_keeps_what_its_owner_wrote() {
     student.write("shop.toml", "name = \"shop\"\n[cluster]\nbrokers = three\n");
     let (status, text) = student.learn(&["check", "shop"]);
     assert!(status == 2 && text.contains("shop.toml"), "{text}");
-    assert!(student.learn(&[]).1.contains("Your shop is closed: shop.toml:"));
-    assert!(student.learn(&[]).1.contains("missed  01-shop-office"));
+    assert!(student.learn(&[]).1.contains("Your shop file has an error: shop.toml:"));
+    assert!(student.learn(&[]).1.contains("failed  01-shop-office"));
     student.write("shop.toml", &grown);
     assert!(student.learn(&[]).1.contains("passed  01-shop-office"), "a slip that is mended spoils nothing");
 }

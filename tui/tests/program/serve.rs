@@ -178,12 +178,12 @@ fn a_client_writes_and_reads_and_the_trace_judges_it() {
 
     let file = std::env::temp_dir().join(format!("tribunal-serve-{}.trace", std::process::id()));
     let saved = served.command(&format!("save {}", file.display()));
-    assert!(saved.contains("holds the session with its applications"), "{saved}");
+    assert!(saved.contains("Saved the session and its external clients"), "{saved}");
     let checked = Command::new(env!("CARGO_BIN_EXE_tribunal")).arg("check").arg(&file).output().expect("it runs");
     drop(std::fs::remove_file(&file));
     let checked = String::from_utf8(checked.stdout).expect("it prints UTF-8");
-    assert!(checked.lines().any(|line| line.starts_with("ok ") && line.contains("acks-all-durable")), "{checked}");
-    assert!(!checked.contains("violated "), "{checked}");
+    assert!(checked.lines().any(|line| line.starts_with("passed ") && line.contains("acks-all-durable")), "{checked}");
+    assert!(!checked.lines().any(|line| line.starts_with("violated ")) && checked.contains("\nPASSED: "), "{checked}");
 
     // When a broker crashes, its connections and its listening port are closed.
     let name = format!("b{}", leader + 1);
@@ -216,16 +216,16 @@ fn a_session_runs_again_without_its_clients() {
     };
     assert!(served.connect(next).produce(topic_id, b"after").is_some());
     let reply = served.command(&format!("save {saved}"));
-    assert!(reply.contains("holds the session"), "{reply}");
+    assert!(reply.contains("Saved the session"), "{reply}");
     let ended = served.command("quit");
-    assert!(ended.contains("run it again with `tribunal replay`"), "{ended}");
+    assert!(ended.contains("Replay it with `tribunal replay`"), "{ended}");
 
     let run = |arguments: &[&str]| {
         let done = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(arguments).output().expect("it runs");
         (done.status.code(), String::from_utf8([done.stdout, done.stderr].concat()).expect("it prints UTF-8"))
     };
     let (status, said) = run(&["replay", &session, "--trace", &again]);
-    assert!(status == Some(0) && said.starts_with("the same "), "{said}");
+    assert!(status == Some(0) && said.starts_with("PASSED: the replay produced the same "), "{said}");
     // The trace was saved before the session ended, so it is a prefix of the replayed trace.
     let [saved, again] = [&saved, &again].map(|file| Trace::read(file.as_ref()).expect("it is a trace"));
     let common = saved.events.len() - 1;
@@ -233,9 +233,12 @@ fn a_session_runs_again_without_its_clients() {
     assert_eq!(again.names().process(ProcessId::Client(2)), "tests");
 
     let (status, said) = run(&["check", &session]);
-    assert!(status == Some(0) && said.lines().any(|line| line.starts_with("ok ") && line.contains("acks-all-durable")), "{said}");
+    assert!(
+        status == Some(0) && said.lines().any(|line| line.starts_with("passed ") && line.contains("acks-all-durable")),
+        "{said}"
+    );
     let (status, said) = run(&["run", &session]);
-    assert!(status == Some(2) && said.contains("`tribunal replay` runs it again"), "{said}");
+    assert!(status == Some(2) && said.contains("use `tribunal replay` to rerun a session"), "{said}");
     drop(std::fs::remove_dir_all(&folder));
 }
 
@@ -260,7 +263,7 @@ fn what_is_not_kafka_is_closed_and_named() {
     socket.write_all(b"GET / HTTP/1.1\r\n\r\n").expect("the broker reads");
     assert_eq!(socket.read(&mut [0; 10]).unwrap_or(0), 0);
     let note = next_line(&mut served.output);
-    assert!(note.contains("speaks HTTP"), "{note}");
+    assert!(note.contains("sent HTTP"), "{note}");
 
     let port = served.addresses[0].rsplit(':').next().expect("it has a port").to_owned();
     for arguments in [vec!["--port", &port], vec!["--host", "localhost", "--port", &port]] {
@@ -306,7 +309,7 @@ fn programs_give_orders_as_json() {
     drop(stream.read_to_string(&mut answers));
     assert!(answers.lines().count() <= 1, "{answers}");
     let status = order(&control, r#"{"command": "status"}"#);
-    assert!(!status["text"].as_str().is_some_and(|text| text.contains("b3 down")), "{status}");
+    assert!(status["text"].as_str().is_some_and(|text| text.contains("b3  in service")), "{status}");
 }
 
 /// If the commands after an invalid line were silently ignored, a user's test could pass without its faults being injected.
@@ -367,7 +370,7 @@ fn a_request_that_is_not_served_is_named_with_its_client() {
         client.send(key, Version { number: 0, is_flexible: false }, &0_i32);
         assert!(client.receive::<i32>(Version { number: 0, is_flexible: false }, false).is_none(), "the connection is closed");
         if !name.is_empty() {
-            assert_eq!(next_line(&mut errors), format!("tests asks for {name}, which is not served"));
+            assert_eq!(next_line(&mut errors), format!("tests requested {name}, which is not supported"));
         }
     }
 }
@@ -414,7 +417,7 @@ fn keys_of_a_scenario_without_an_effect_are_named() {
     let _served = Served { child, output, addresses: Vec::new() };
     std::fs::remove_file(&file).expect("it is there");
     let warnings: Vec<&String> = lines.iter().filter(|line| line.starts_with("warning:")).collect();
-    assert_eq!(warnings, ["warning: this key of Kafka has no effect here: num.io.threads"], "{lines:?}");
+    assert_eq!(warnings, ["warning: this Kafka setting has no effect in the simulator: num.io.threads"], "{lines:?}");
 }
 
 /// Authenticates with SASL/PLAIN and returns the error code.

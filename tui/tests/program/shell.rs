@@ -29,8 +29,8 @@ fn a_record_is_produced_and_consumed_in_two_lines() {
     let lines = "produce payments --key Alice \"Made a payment of $200 to Bob\"\nconsume payments --from-beginning\n";
     for seed in ["1", "2", "3"] {
         let printed = shell(&["--seed", seed], lines);
-        let wanted = "note: there was no topic payments; the brokers created it with 1 partition of 1 replica (auto.create.topics.enable)\n\
-            payments-0 at offset 0\npayments-0 @0  Alice: Made a payment of $200 to Bob\nc1 read 1 record, to the end\n";
+        let wanted = "note: topic payments did not exist, so the brokers created it with 1 partition and 1 replica (auto.create.topics.enable)\n\
+            payments-0 at offset 0\npayments-0 @0  Alice: Made a payment of $200 to Bob\nc1 read 1 record and reached the end\n";
         assert_eq!(printed, wanted, "seed {seed}");
     }
 }
@@ -44,7 +44,7 @@ fn a_console_producer_needs_no_topic_either() {
          kafka-topics.sh --list --bootstrap-server localhost:9092\ntopics alter events --partitions 2\n\
          produce events --partition 1 three\nconsume events --from-beginning\n",
     );
-    assert_eq!(printed.matches("note: there was no topic events").count(), 1, "{printed}");
+    assert_eq!(printed.matches("note: topic events did not exist").count(), 1, "{printed}");
     assert!(printed.contains("2 records sent to events\n"), "{printed}");
     assert!(printed.contains("one\ntwo\nProcessed a total of 2 messages"), "{printed}");
     assert!(printed.contains("\nevents\n"), "{printed}");
@@ -56,7 +56,7 @@ fn a_record_is_produced_and_consumed_in_three_lines() {
     let printed = shell(&[], &format!("{PAYMENTS}consume payments --from-beginning\n"));
     assert!(printed.contains("Alice: Made a payment of $200 to Bob\n"), "{printed}");
     assert!(printed.contains("Bob: said \"thanks\"\n"), "{printed}");
-    assert!(printed.contains("read 2 records, to the end"), "{printed}");
+    assert!(printed.contains("read 2 records and reached the end"), "{printed}");
     assert!(!printed.contains("topics create"), "lines from a pipe are not echoed: {printed}");
 }
 
@@ -81,7 +81,7 @@ fn kafkas_own_quickstart_works_as_it_is_pasted() {
     assert!(printed.contains("Created topic quickstart-events."), "{printed}");
     assert!(printed.contains("PartitionCount: 1\tReplicationFactor: 1\t"), "{printed}");
     assert!(printed.contains("This is my first event\nThis is my second event\nProcessed a total of 2 messages"), "{printed}");
-    assert!(printed.contains("note: --bootstrap-server has no effect here"), "{printed}");
+    assert!(printed.contains("note: --bootstrap-server has no effect because the cluster runs in this process"), "{printed}");
 }
 
 /// Returns the `text` code blocks of a book page, in order.
@@ -93,7 +93,7 @@ fn blocks(page: &str) -> Vec<&str> {
 fn the_session_of_the_quickstart_page_prints_what_the_page_shows() {
     let page = include_str!("../../../book/src/quickstart.md");
     let [first, typed, shown] = blocks(page)[..] else { panic!("two sessions are typed, and one is shown") };
-    assert!(shell(&[], first).contains("Alice: Made a payment of $200 to Bob\nc1 read 1 record, to the end"));
+    assert!(shell(&[], first).contains("Alice: Made a payment of $200 to Bob\nc1 read 1 record and reached the end"));
     let printed = shell(&[], typed).replace('\t', "    ");
     let lines = |text: &str| text.lines().map(|line| line.trim_end().to_owned()).collect::<Vec<_>>();
     assert_eq!(lines(&printed), lines(shown));
@@ -127,7 +127,7 @@ fn a_group_that_is_shown_two_records_has_read_two() {
         let printed = shell(&[], &format!("{produced}{read} --max-messages 2\ngroups describe g\nconsume t --group g\n"));
         let lag = printed.lines().find(|line| line.starts_with("g  ")).map(|line| line.split_whitespace().collect::<Vec<_>>());
         assert_eq!(lag.as_deref().and_then(|columns| columns.get(3..6)), Some(["2", "4", "2"].as_slice()), "{printed}");
-        assert!(printed.ends_with("t-0 @2  c\nt-0 @3  d\nc2 read 2 records, to the end\n"), "{printed}");
+        assert!(printed.ends_with("t-0 @2  c\nt-0 @3  d\nc2 read 2 records and reached the end\n"), "{printed}");
     }
 }
 
@@ -156,7 +156,9 @@ fn a_group_is_reset_to_a_time() {
     assert_eq!(reached, ["1", "1", "0", "2", "0"], "{printed}");
     let listed: Vec<&str> = printed.lines().filter(|line| line.starts_with("t:")).collect();
     assert_eq!(listed, ["t:0:1"], "no record is as young as that: {printed}");
-    for said in ["Error parsing timestamp. It does not contain a 'T'", "`1h` is not a duration", "a reset takes exactly one of"] {
+    for said in
+        ["Error parsing timestamp. It does not contain a 'T'", "invalid or out-of-range duration `1h`", "specify exactly one of"]
+    {
         assert!(printed.contains(&format!("ERROR INVALID_REQUEST: {said}")), "{said}: {printed}");
     }
 }
@@ -199,8 +201,8 @@ fn a_saved_session_runs_as_a_scenario_and_shows_its_story() {
          save {name}\n"
     );
     let printed = shell(&["--seed", "0x2a"], &lines);
-    assert!(printed.contains("holds the session"), "{printed}");
-    let run = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["run", &name]).output().expect("the binary was built");
+    assert!(printed.contains("Saved the session"), "{printed}");
+    let run = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["run", &name, "--long"]).output().expect("the binary was built");
     let text = String::from_utf8_lossy(&run.stdout).into_owned() + &String::from_utf8_lossy(&run.stderr);
     assert!(run.status.success(), "{text}");
     assert!(text.contains("seed 0x2a") && text.contains("crash leader(payments-0)"), "{text}");
@@ -215,11 +217,15 @@ fn save_notes_the_checks_that_a_session_violates() {
          power-off leader(t-0)\nrestart b1 b2 b3\nwait 15s\nsave {name}\n"
     );
     let printed = shell(&["--seed", "3"], &lines);
-    assert_eq!(printed.matches("holds the session").count(), 2, "{printed}");
-    assert_eq!(printed.matches("note: it breaks acks-all-durable").count(), 1, "it does when the power has failed: {printed}");
+    assert_eq!(printed.matches("Saved the session").count(), 2, "{printed}");
+    assert_eq!(
+        printed.matches("note: the session violates acks-all-durable").count(),
+        1,
+        "it does when the power has failed: {printed}"
+    );
     let run = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["run", &name]).output().expect("the binary was built");
     assert_eq!(run.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&run.stdout).contains("NOT MET"));
+    assert!(String::from_utf8_lossy(&run.stdout).contains("\nFAILED: "));
 }
 
 #[test]
@@ -260,16 +266,21 @@ fn commands_from_guides_for_groups_topics_and_partitions_work() {
          kafka-topics.sh --describe --topic t --unavailable-partitions\n\
          configs set topic t retention.ms=foo\nconfigs set broker b1 broker.session.timeout.ms=5\n",
     );
-    assert!(printed.contains("ERROR INVALID_RECORD: t is compacted: it accepts no record without a key\n"), "{printed}");
+    assert!(
+        printed.contains(
+            "ERROR INVALID_RECORD: the broker rejected a record for t; if the topic is compacted, every record must have a key\n"
+        ),
+        "{printed}"
+    );
     assert_eq!(printed.matches("has no active members").count(), 2, "{printed}");
     assert_eq!(printed.lines().filter(|line| line.starts_with("g1  ") && line.ends_with(" 0")).count(), 3, "{printed}");
     assert!(printed.contains("\nt:0:1\nt:1:0\nt:0:0\nt:1:0\n"), "{printed}");
     assert_eq!(printed.matches("\tTopic: t\tPartition:").count(), 2, "both lack b3, and both are led: {printed}");
     assert!(
-        printed.contains("ERROR INVALID_CONFIG: `retention.ms` cannot be `foo`: a time in whole ms is expected\n"),
+        printed.contains("ERROR INVALID_CONFIG: `retention.ms` cannot be `foo`: expected a whole number of milliseconds\n"),
         "{printed}"
     );
-    assert!(printed.contains("ERROR INVALID_REQUEST: `broker.session.timeout.ms` is read when a broker starts"), "{printed}");
+    assert!(printed.contains("ERROR INVALID_REQUEST: `broker.session.timeout.ms` is read at startup"), "{printed}");
 }
 
 #[test]
@@ -286,8 +297,7 @@ fn every_property_of_a_console_tool_has_an_effect_or_a_note() {
          kafka-console-consumer.sh --topic t --partition 1 --offset earliest --property print.timestamp=true\n",
     );
     assert!(
-        printed
-            .contains("No key separator found on line number 4: 'plain' (it is `:` here)\n3 records sent to t, 1 line not sent\n"),
+        printed.contains("No key separator found on line number 4: 'plain' (expected `:`)\n3 records sent to t, 1 line not sent\n"),
         "{printed}"
     );
     assert!(printed.contains("\na\nb\nnull\nProcessed a total of 3 messages\n"), "{printed}");
@@ -332,9 +342,9 @@ fn records_are_deleted_by_an_offset_file() {
     assert!(printed.contains("partition: t-0\tlow_watermark: 2\npartition: u-0\tlow_watermark: 1\n"), "{printed}");
     assert!(printed.contains("partition: t-0\terror: OFFSET_OUT_OF_RANGE: "), "beyond the end: {printed}");
     assert!(printed.contains("partition: v-0\terror: POLICY_VIOLATION: "), "it is compacted: {printed}");
-    assert!(printed.contains("t-0 @2  c\nc1 read 1 record, to the end\nt:0:2\nu:0:1\nv:0:0\n"), "{printed}");
+    assert!(printed.contains("t-0 @2  c\nc1 read 1 record and reached the end\nt:0:2\nu:0:1\nv:0:0\n"), "{printed}");
     assert!(
-        printed.contains("needs a topic, a partition and an offset") && printed.contains("nowhere.json cannot be read"),
+        printed.contains("must have a topic, a partition and an offset") && printed.contains("cannot read nowhere.json"),
         "{printed}"
     );
 }
@@ -363,7 +373,7 @@ fn commands_from_guides_for_topics_and_brokers_work() {
     assert!(printed.contains("Dynamic configs for broker 1 are:\n"), "{printed}");
     assert!(printed.contains("Default configs for brokers in the cluster are:\n  log.retention.ms=5000 "), "{printed}");
     assert_eq!(printed.matches("\tTopic: t\tPartition:").count(), 2, "two of three are in sync, and two are wanted: {printed}");
-    assert!(printed.contains("ERROR INVALID_REQUEST: --reset-offsets takes one of --dry-run and --execute"), "{printed}");
+    assert!(printed.contains("ERROR INVALID_REQUEST: --reset-offsets accepts only one of --dry-run and --execute"), "{printed}");
 }
 
 #[test]
@@ -387,7 +397,7 @@ fn a_fault_of_a_role_names_the_process() {
         "ended: pause leader(t-0) [b1]\n",
         "`b1` is on both sides of the fault\n",
         "ended: cut leader(t-0) [b1] | b2\n",
-        "leader(t-0) is b1: down: the process was killed, its files are unchanged\n",
+        "leader(t-0) is b1: down (killed; files are intact)\n",
     ] {
         assert!(printed.contains(said), "{said}: {printed}");
     }
@@ -403,17 +413,17 @@ fn heal_ends_a_fault_between_two_of_its_servers() {
 fn an_answer_is_harmed_once_or_until_heal() {
     let printed = shell(
         &[],
-        "produce t a\nanswer Produce=INVALID_RECORD\nproduce t b\nproduce t c\nanswer Fetch=drop,times=always\nstatus\nheal\n\
-         answer Produce=dorp\nanswer Heartbeat=drop,group=g\n",
+        "produce t a\nresponse Produce=INVALID_RECORD\nproduce t b\nproduce t c\nresponse Fetch=drop,times=always\nstatus\nheal\n\
+         response Produce=dorp\nresponse Heartbeat=drop,group=g\n",
     );
     for said in [
-        "  answer Produce=INVALID_RECORD\nERROR INVALID_RECORD",
+        "  response Produce=INVALID_RECORD\nERROR INVALID_RECORD",
         "t-0 at offset 1\n",
-        "  answer Fetch=drop,times=always, until `heal`\n",
-        "\nanswer Fetch=drop,times=always\n",
-        "ended: answer Fetch=drop,times=always\n",
+        "  response Fetch=drop,times=always, until `heal`\n",
+        "\nresponse Fetch=drop,times=always\n",
+        "ended: response Fetch=drop,times=always\n",
         "did you mean `Produce=drop`?",
-        "there is no group `g`",
+        "unknown consumer group `g`",
     ] {
         assert!(printed.contains(said), "{said}: {printed}");
     }
@@ -422,16 +432,16 @@ fn an_answer_is_harmed_once_or_until_heal() {
 #[test]
 fn a_client_has_no_files_and_no_log() {
     let printed = shell(&[], "produce t a\ncrash p1\nrestart p1\n");
-    assert!(printed.contains("  p1: down: the process was killed\n") && printed.ends_with("  p1: restarted\n"), "{printed}");
+    assert!(printed.contains("  p1: down (killed)\n") && printed.ends_with("  p1: restarted\n"), "{printed}");
 }
 
 #[test]
 fn a_tool_of_kafka_that_is_missing_here_is_not_taken_for_a_typing_error() {
     let printed =
         shell(&[], "kafka-acls.sh --list\nbin/kafka-run-class.sh kafka.Kafka\nkafka-topic.sh --list\nkafka-topics.sh --help\n");
-    assert_eq!(printed.matches("is not available here; there are kafka-topics.sh, ").count(), 2, "{printed}");
+    assert_eq!(printed.matches("is not supported; the available tools are kafka-topics.sh, ").count(), 2, "{printed}");
     assert!(printed.contains("did you mean `kafka-topics.sh`?"), "{printed}");
-    assert!(printed.contains("Accepted without an effect:\n  --bootstrap-server, "), "{printed}");
+    assert!(printed.contains("Accepted but ignored:\n  --bootstrap-server, "), "{printed}");
 }
 
 #[test]
@@ -447,7 +457,7 @@ fn the_records_of_a_deleted_topic_are_not_called_lost() {
     };
     let end = watch("999s");
     assert!(end.contains("2 acknowledged records were deleted with their topics"), "{end}");
-    assert!(!end.contains("in no log any more"), "{end}");
+    assert!(!end.contains("no longer in any log"), "{end}");
 }
 
 const TRANSACTIONS: &str = "topics create t\n\
@@ -461,10 +471,10 @@ const TRANSACTIONS: &str = "topics create t\n\
 fn a_reader_of_committed_records_stops_at_an_open_transaction() {
     let read = "consume t --from-beginning";
     let printed = shell(&[], &format!("{TRANSACTIONS}{read}\n{read} --isolation-level read_committed\n"));
-    let all = "t-0 @0  a: one\nt-0 @2  b: two\nt-0 @4  c: three\nc1 read 3 records, to the end\n";
+    let all = "t-0 @0  a: one\nt-0 @2  b: two\nt-0 @4  c: three\nc1 read 3 records and reached the end\n";
     assert!(
         printed.ends_with(&format!(
-            "shop committed\nt-0 at offset 2\nshop aborted\nt-0 at offset 4\n{all}t-0 @0  a: one\nc2 read 1 record, to the end\n"
+            "shop committed\nt-0 at offset 2\nshop aborted\nt-0 at offset 4\n{all}t-0 @0  a: one\nc2 read 1 record and reached the end\n"
         )),
         "{printed}"
     );
@@ -474,8 +484,8 @@ fn a_reader_of_committed_records_stops_at_an_open_transaction() {
 fn calls_that_are_not_valid_for_a_transaction_are_refused() {
     for (line, phrase) in [
         ("transactions commit nobody", "ERROR TRANSACTIONAL_ID_NOT_FOUND: "),
-        ("transactions abort shop\ntransactions abort shop", "ERROR INVALID_TXN_STATE: abortTransaction is not valid now"),
-        ("produce other --transactional-id shop x", "the producer with the transactional id shop sends to t"),
+        ("transactions abort shop\ntransactions abort shop", "ERROR INVALID_TXN_STATE: cannot call abortTransaction now"),
+        ("produce other --transactional-id shop x", "the producer with transactional ID shop already sends to t"),
         ("produce t --transactional-id shop --acks 1 x", "can't be used with option \"[transactional-id]\""),
         (
             "kafka-transactions.sh forceTerminateTransaction --transactionalId shop\ntransactions commit shop",
@@ -518,7 +528,7 @@ fn the_log_of_a_transaction_is_dumped_as_kafkas_tool_does() {
 fn a_saved_session_repeats_its_transactions() {
     let file = std::path::PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("shell-transactions.toml");
     let printed = shell(&[], &format!("{TRANSACTIONS}save {}\n", file.display()));
-    assert!(printed.contains("holds the session"), "{printed}");
+    assert!(printed.contains("Saved the session"), "{printed}");
     let run =
         Command::new(env!("CARGO_BIN_EXE_tribunal")).arg("run").arg(&file).arg("--all").output().expect("the binary was built");
     let text = String::from_utf8_lossy(&run.stdout);

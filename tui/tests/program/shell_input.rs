@@ -68,7 +68,7 @@ fn a_line_that_is_not_utf8_is_rejected_and_the_next_line_runs() {
     let (printed, status) = shell(b"produce t a\xffb\ntopics create t\n");
     assert_eq!(status, Some(1));
     assert!(
-        printed.starts_with("ERROR INVALID_REQUEST: this line is not UTF-8 text: its byte 11 ")
+        printed.starts_with("ERROR INVALID_REQUEST: this line is not UTF-8 text: byte 11 is invalid")
             && printed.ends_with("Created topic t.\n")
     );
     let (printed, status) = shell(b"kafka-console-producer.sh --topic t\ngood\n\xff\nalso good\n\n");
@@ -92,9 +92,9 @@ fn almost_valid_lines_are_accepted_or_rejected_with_the_reason() {
     let (printed, status) = shell(b"crash B1\nrestart B1\nwait 1m30s\nconfigs describe broker B1\n");
     assert!(status == Some(0) && printed.contains("b1: down") && printed.contains("broker b1 are"), "{printed}");
     for (line, why) in [
-        ("topics create t --partitions 70000", "it must be from 1 to 10000 here"),
-        ("produce t --partition 5000000000 x", "it is out of range"),
-        ("wait 999999999999999999999h", "is too long: a day at most"),
+        ("topics create t --partitions 70000", "the simulator accepts values from 1 to 10000"),
+        ("produce t --partition 5000000000 x", "the value is out of range"),
+        ("wait 999999999999999999999h", "is too long; the maximum is one day"),
         ("kafka-configs.sh --describe --broker 9", "Timed out waiting for a node assignment"),
         ("kafka-configs.sh --describe --broker B9", "must be a valid integer broker id"),
         ("kafka-consumer-groups.sh --delete --group g --topic t", "does not support topic-specific offset deletion"),
@@ -134,8 +134,8 @@ fn a_key_without_effect_has_a_note_and_is_described_as_it_was_set() {
     );
     assert_eq!(status, Some(0), "{printed}");
     for said in [
-        "note: compression.type has no effect here\n",
-        "note: num.io.threads has no effect here\n",
+        "note: compression.type has no effect in the simulator\n",
+        "note: num.io.threads has no effect in the simulator\n",
         "topic t are:\n  compression.type=gzip ",
         "broker 1 are:\n  num.io.threads=9 ",
         "note: --execute has no effect with --list\n",
@@ -149,7 +149,7 @@ fn deleting_a_topic_notes_that_its_producer_creates_it_again() {
     let (printed, status) =
         shell(b"topics create t\ntopics create u\nproduce t a\ntopics delete u\ntopics delete t\nwait 10m\ntopics list\n");
     assert_eq!(status, Some(0), "{printed}");
-    assert!(printed.contains("\nDeleted topic u.\nDeleted topic t.\nnote: the producer of t keeps running: "), "{printed}");
+    assert!(printed.contains("\nDeleted topic u.\nDeleted topic t.\nnote: the producer for t is still running, "), "{printed}");
     assert!(printed.ends_with("\nt\n"), "{printed}");
 }
 
@@ -175,6 +175,7 @@ fn a_topic_may_have_the_name_of_a_partition_of_another() {
     );
     assert_eq!(status, Some(0), "{printed}");
     let printed: String = printed.lines().filter(|line| !line.starts_with("note: ")).map(|line| format!("{line}\n")).collect();
-    let wanted = "orders-0 at offset 0\norders-0-0 at offset 0\norders-0-0 @0  b\nc1 read 1 record, to the end\norders-0 @0  a\n";
+    let wanted =
+        "orders-0 at offset 0\norders-0-0 at offset 0\norders-0-0 @0  b\nc1 read 1 record and reached the end\norders-0 @0  a\n";
     assert!(printed.contains(wanted) && printed.contains("\norders-0:0:1\nDeleted topic orders-0.\norders-0 @0  a\n"), "{printed}");
 }

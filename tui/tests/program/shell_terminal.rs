@@ -114,7 +114,7 @@ fn pasted_lines_are_several_commands() {
         "not sent",
     );
     assert!(terminal.seen.contains("Created topic t.") && terminal.seen.contains("t-0 at offset 0"), "{}", terminal.seen);
-    assert!(!terminal.seen.contains("was killed"), "the text of a refused producer is no command: {}", terminal.seen);
+    assert!(!terminal.seen.contains("down (killed"), "the text of a refused producer is no command: {}", terminal.seen);
     terminal.type_and_see("produce t two\r", "t-0 at offset 1");
     terminal.leave();
 }

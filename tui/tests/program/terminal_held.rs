@@ -105,13 +105,13 @@ fn keys_mouse_and_resizing_work_and_the_terminal_is_restored() {
     terminal.wait_for("--at 0 ");
     assert!(terminal.seen.screen().alternate_screen());
     terminal.press("G");
-    terminal.wait_for("no copy left");
+    terminal.wait_for("no replica has it");
     terminal.press("g:1.284s\r");
     terminal.wait_for("ProcessCrashed");
     terminal.press("?");
-    terminal.wait_for("(? again: symbols)");
+    terminal.wait_for("(press ? again for symbols)");
     terminal.press("\u{1b}");
-    terminal.wait("the help closed", |terminal| !terminal.seen.screen().contents().contains("(? again: symbols)"));
+    terminal.wait("the help closed", |terminal| !terminal.seen.screen().contents().contains("(press ? again for symbols)"));
     // Click the middle of the timeline. SGR mouse coordinates start at 1.
     terminal.press("\u{1b}[<0;40;22M\u{1b}[<0;40;22m");
     terminal.wait("half of the run", |terminal| terminal.seen.screen().contents().contains("▲ 1.9"));

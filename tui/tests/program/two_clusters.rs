@@ -108,7 +108,10 @@ fn two_clusters_have_one_prompt_and_a_line_that_can_be_cut() {
     assert_ne!(id(&west), id(&east));
 
     let (is_ok, text) = command("cut west east");
-    assert!(is_ok && text.contains("east: ") && text.contains("no application has crossed the line yet"), "{text}");
+    assert!(
+        is_ok && text.contains("east: ") && text.contains("no application has used the link between the clusters yet"),
+        "{text}"
+    );
     // The network partition blocks a remote client that connects after the partition starts, but does not affect a local client.
     let mut far = writer(&west, "east-shop");
     let waiting = std::thread::spawn(move || far("far"));
@@ -151,11 +154,11 @@ fn two_clusters_have_one_prompt_and_a_line_that_can_be_cut() {
 #[test]
 fn two_clusters_with_one_port_or_one_name_are_told_what_to_write() {
     let cases: [(&[&str], &[&str]); 5] = [
-        (&["serve", "west.toml", "east.toml", "--port", "9092,9093"], &["both have the port 9093", "write --port 9092,9192"]),
-        (&["test", "west.toml", "east.toml", "--port", "9092,9092", "--", "true"], &["both have the port 9092"]),
-        (&["serve", "west.toml", "west.toml"], &["west.toml:1:8", "named `west` as well"]),
-        (&["serve", "west.toml", "--port", "9092,9192"], &["there is one cluster"]),
-        (&["test", "west.toml", "east.toml", "--count", "orders=1", "--", "true"], &["write west/orders or east/orders"]),
+        (&["serve", "west.toml", "east.toml", "--port", "9092,9093"], &["would both use port 9093", "try --port 9092,9192"]),
+        (&["test", "west.toml", "east.toml", "--port", "9092,9092", "--", "true"], &["would both use port 9092"]),
+        (&["serve", "west.toml", "west.toml"], &["west.toml:1:8", "is also named `west`"]),
+        (&["serve", "west.toml", "--port", "9092,9192"], &["there is only one cluster"]),
+        (&["test", "west.toml", "east.toml", "--count", "orders=1", "--", "true"], &["use west/orders or east/orders"]),
     ];
     for (arguments, words) in cases {
         let (status, said) = Two::start("", arguments).end();
@@ -181,12 +184,15 @@ fn copy(id: &'static str, copied: &[&str]) -> (Option<i32>, String, Two) {
 #[test]
 fn a_test_judges_both_clusters_and_what_is_copied_between_them() {
     let (status, said, two) = copy("west-copier", &["one", "two"]);
-    assert!(status == Some(0) && said.contains("met: in both clusters"), "{said}");
+    assert!(status == Some(0) && said.contains("PASSED: the test passed in both clusters"), "{said}");
     let cuts = two.times("run-east.trace", |fact| matches!(fact, Fact::Fault(FaultFact::LinkCut { .. })));
     assert!(!cuts.is_empty(), "a fault of the line in one file strikes both clusters");
     drop(two);
     let (status, said, _) = copy("west-copier", &["one"]);
-    assert!(status == Some(1) && said.contains("1 missing (two)") && said.contains("NOT MET: see east"), "{said}");
+    assert!(
+        status == Some(1) && said.contains("1 missing (two)") && said.contains("FAILED: the test failed in cluster east"),
+        "{said}"
+    );
     let (status, said, _) = copy("copier", &["one", "two"]);
-    assert!(status == Some(1) && said.contains("NOT MET: no application crossed the line"), "{said}");
+    assert!(status == Some(1) && said.contains("FAILED: no application used the link between the clusters"), "{said}");
 }
