@@ -126,7 +126,7 @@ impl ScenarioBuilder {
 
 /// Serializes a scenario, with its keys in the order in which the format lists them.
 fn text(table: Table) -> String {
-    let index_of = |key: &str| SCENARIO.keys.iter().position(|known| known.name == key);
+    let index_of = |key: &str| SCENARIO.keys.iter().position(|known| known.is_named(key));
     let written = |(key, value): (String, Value)| (index_of(&key), Table::from_iter([(key, value)]).to_string());
     let mut parts: Vec<(Option<usize>, String)> = table.into_iter().map(written).collect();
     // Plain values must precede tables, because a value that follows a table header belongs to that table.
