@@ -104,7 +104,7 @@ impl Guide {
             match step {
                 Some(step) => found.push((step, spec)),
                 None => {
-                    notes.push(format!("line {}: the event that this guide entry waits for does not occur in this run", spec.line))
+                    notes.push(format!("line {}: the event that this guide stop waits for does not occur in this run", spec.line))
                 }
             }
         }
@@ -116,9 +116,9 @@ impl Guide {
             let until = question.by.map_or(events.len(), |by| events.partition_point(|event| event.at <= by));
             let until = events.get(until.saturating_sub(1)).map_or(Step(0), |event| event.step);
             if until <= *asked_at {
-                let by = question.by.map_or_else(String::new, |by| format!(" {}", seconds(by)));
+                let by = question.by.map_or_else(String::new, |by| format!(" ({})", seconds(by)));
                 notes.push(format!(
-                    "line {}: in this run, the guide entry is reached after the time that it asks about,{by}",
+                    "line {}: in this run, the guide stop is reached after the time that it asks about{by}",
                     spec.line
                 ));
                 continue;

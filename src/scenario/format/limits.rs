@@ -24,14 +24,16 @@ pub(in crate::scenario) fn check(root: &ReadTable<'_>, scenario: &Scenario) -> R
     };
     let partitions: u64 = scenario.topics.iter().map(|topic| u64::from(topic.partitions)).sum();
     if partitions > CLUSTER_PARTITIONS_MAX {
-        return refuse("topics", format!("too many partitions ({partitions})"), "a run can have at most 50,000 partitions");
+        let what = format!("the topics have {partitions} partitions, but the limit is 50,000");
+        return refuse("topics", what, "reduce `partitions`, or remove a topic");
     }
     if scenario.faults.len() > FAULTS_MAX {
-        let what = format!("too many faults ({})", scenario.faults.len());
-        return refuse("faults", what, "a run can have at most 32,768 faults");
+        let what = format!("the scenario has {} faults, but the limit is 32,768", scenario.faults.len());
+        return refuse("faults", what, "remove some [[faults]] entries");
     }
     if scenario.guide.len() > MOMENTS_MAX {
-        return refuse("guide", format!("too many guide stops ({})", scenario.guide.len()), "a guide can have at most 1,000 stops");
+        let what = format!("the guide has {} stops, but the limit is 1,000", scenario.guide.len());
+        return refuse("guide", what, "remove some [[guide]] entries");
     }
     if let Some(chaos) = &scenario.chaos {
         let faults = chaos.until.since(chaos.from).0 / chaos.every.0.max(1);

@@ -329,7 +329,8 @@ impl<'a> CommandReader<'_, 'a> {
         let voter = all.iter().find(|process| process.to_string() == name).copied();
         let voter = voter.ok_or_else(|| {
             let names: Vec<_> = all.iter().map(ProcessId::to_string).collect();
-            self.item.bad(format!("unknown controller `{name}`")).help(format!("the controllers are {}", names.join(", ")))
+            let intro = if names.len() == 1 { "the only controller is" } else { "the controllers are" };
+            self.item.bad(format!("unknown controller `{name}`")).help(format!("{intro} {}", names.join(", ")))
         })?;
         let directory = match rest {
             [] => None,

@@ -27,8 +27,8 @@ pub(in crate::scenario) fn geography(root: &ReadTable<'_>, scope: &NamesInScope)
     let tables = root.tables("regions", &REGION)?;
     if let Some(table) = tables.get(REGIONS_MAX) {
         return Err(table
-            .bad(format!("too many regions ({})", tables.len()))
-            .help(format!("a run can have at most {REGIONS_MAX} regions")));
+            .bad(format!("the scenario has {} regions, but the limit is {REGIONS_MAX}", tables.len()))
+            .help("remove or merge some [[regions]] tables"));
     }
     let mut geography = Geography { regions: Vec::new(), line };
     for table in &tables {
