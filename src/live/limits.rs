@@ -43,8 +43,7 @@ mod tests {
     fn a_session_ends_before_the_longest_run_does() {
         let command = [ScriptEntry::Admin("list-topics".to_owned())];
         assert!(check(&SessionScript::new(1), Instant(last_command_time().0 - 1), &command).is_ok());
-        assert!(
-            check(&SessionScript::new(1), last_command_time(), &command).is_err_and(|mistake| mistake.message.contains("30 days"))
-        );
+        let at_limit = check(&SessionScript::new(1), last_command_time(), &command);
+        assert!(at_limit.is_err_and(|mistake| mistake.message.contains("30 simulated days")));
     }
 }

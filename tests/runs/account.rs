@@ -112,7 +112,7 @@ fn a_hint_is_what_kept_the_record_when_it_was_tried() {
         let verdict = Verdict::of(&outcome.trace.as_ref().expect("it was kept").events, violated, None);
         let verdict = remedy::confirm(verdict, violated, &scenario, scenario.seed);
         assert!(verdict.lines().len() <= Verdict::LINES_MAX);
-        let hint = verdict.lines().iter().find(|line| line.starts_with("  kept by")).expect("there is a hint");
+        let hint = verdict.lines().iter().find(|line| line.starts_with("  Fix ")).expect("there is a hint");
         assert!(hint.contains(kept_by), "{verdict}");
         let (key, value) = kept_by.split_once('=').expect("it is a setting");
         let changed = scenario.with_settings(&[(key.into(), value.into())]).expect("it can be set");
@@ -171,7 +171,7 @@ fn a_transaction_that_timed_out_and_its_refused_commit_are_told() {
          {{ at = \"30s\", call = \"commit\" }}]\nsend = [{{ at = \"6s\", key = \"a\", value = \"1\" }}]\n"
     ));
     assert!(
-        text.contains("commitTransaction failed") && text.contains("1 transaction aborted by transaction.timeout.ms"),
+        text.contains("commitTransaction failed") && text.contains("1 transaction aborted after exceeding transaction.timeout.ms"),
         "{text}"
     );
 }
@@ -221,10 +221,11 @@ fn a_write_that_arrives_after_it_was_given_up_is_told() {
     let [shop] = account(&outcome).producers.as_slice() else { panic!("there is one producer") };
     assert_eq!(shop.stored_late, 1);
     assert!((Duration::from_secs(3)..Duration::from_secs(4)).contains(&shop.latest), "{:?}", shop.latest);
-    assert!(account(&outcome).to_string().contains("1 record stored up to 3.4s after it had given up the attempt"));
+    let expected = "1 record stored late, up to 3.4s after the producer had abandoned the attempt";
+    assert!(account(&outcome).to_string().contains(expected));
     let setting = ("producer.shop.enable.idempotence".to_owned(), "true".to_owned());
     let outcome = hold(&scenario.with_settings(&[setting]).expect("it is a setting"));
-    assert!(!account(&outcome).to_string().contains("arrived late"), "the leader recognises it");
+    assert!(!account(&outcome).to_string().contains("stored late"), "the leader recognizes the duplicate");
 }
 
 #[test]

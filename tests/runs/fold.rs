@@ -96,7 +96,7 @@ fn set_up_is_one_line_and_the_first_record_is_the_next() {
     let run = run("lessons/06-lost-ack.toml");
     let folded = run.folded();
     let [set_up] = folded.as_slice() else { panic!("a story this short has only its set-up folded: {folded:?}") };
-    assert_eq!(set_up.text, "14 steps of set-up: 3 brokers register, k1 is elected, orders is created");
+    assert_eq!(set_up.text, "setup: 3 brokers register, k1 is elected, orders is created");
     let Some(Part::Shown(first)) = run.parts.get(1) else { panic!("{:?}", run.parts.get(1)) };
     assert_eq!(fold::opening(&run.events), Some(*first));
     let sent = run.events.iter().find(|event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. })));

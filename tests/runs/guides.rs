@@ -74,15 +74,17 @@ fn a_constant_question_and_one_without_its_moment_are_found() {
         mistakes(&scenario.unwrap_or_else(|mistake| panic!("{mistake}")))
     };
     let sent = "at = \"0.5s\"\nask = \"records acknowledged to p1\"\n";
-    assert_eq!(with(sent), ["always {\"1\"}: How many records have been acknowledged to p1, at the end of the run?"]);
+    assert_eq!(with(sent), ["always {\"1\"}: How many records from p1 have been acknowledged at the end of the run?"]);
     assert_eq!(with(&format!("{sent}by = \"2s\"\ntry = {{ \"producer.p1.max.request.size\" = 1 }}\n")), [""; 0]);
     let missing = with("after = \"p1 ack 2\"\nask = \"leader of orders-0\"\n");
     assert!(
-        missing.iter().any(|mistake| mistake.ends_with("line 12: this run does not have the event of this moment")),
+        missing
+            .iter()
+            .any(|mistake| mistake.ends_with("line 12: the event that this guide stop waits for does not occur in this run")),
         "{missing:?}"
     );
     let late = with("after = \"p1 ack 1\"\nask = \"leader of orders-0\"\nby = \"0.5s\"\n");
-    assert!(late.iter().any(|mistake| mistake.contains("the moment comes after the time of its question")), "{late:?}");
+    assert!(late.iter().any(|mistake| mistake.contains("the guide stop is reached after the time that it asks about")), "{late:?}");
 }
 
 #[test]
@@ -226,12 +228,12 @@ fn a_moment_that_does_not_fit_other_settings_is_left_out_and_named() {
     let fewer = scenario.with_settings(&[("topic.orders.partitions".to_owned(), "1".to_owned())]);
     let fewer = fewer.unwrap_or_else(|mistake| panic!("{mistake}"));
     assert_eq!(fewer.guide.iter().map(|moment| moment.text.as_str()).collect::<Vec<_>>(), ["two"]);
-    assert_eq!(fewer.notes, ["line 11: a moment of the guide is left out, since there is no partition `orders-1`"]);
+    assert_eq!(fewer.notes, ["line 11: skipped a guide stop: unknown partition `orders-1`"]);
 }
 
 #[test]
 fn a_guide_has_at_most_a_thousand_moments() {
     let text = format!("{MEASURED}{}", "[[guide]]\nat = \"1s\"\ntext = \"x\"\n".repeat(1_001));
     let mistake = Scenario::read(&text, "long.toml").expect_err("it is too long").to_string();
-    assert!(mistake.contains("1001 moments are too many (a guide has at most 1,000)"), "{mistake}");
+    assert!(mistake.contains("the guide has 1001 stops, but the limit is 1,000"), "{mistake}");
 }

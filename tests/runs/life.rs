@@ -20,10 +20,10 @@ fn a_lost_record_is_followed_to_its_last_copy() {
     let [lost] = with_key(&events, b"E")[..] else { panic!("one record has the key E") };
     let texts = texts(&events, lost);
     let expected = [
-        "p1 sends it to orders-0 with acks=1: key \"E\", value \"5\"",
-        "b3 appends it at offset 1, in epoch e0",
-        "p1 learns that it is stored: it is acknowledged",
-        "b3 truncates its log to 1, which removes it. No replica has it any more",
+        "p1 sends the record to orders-0 with acks=1 (key \"E\", value \"5\")",
+        "b3 appends the record at offset 1 in epoch 0",
+        "p1 receives the acknowledgment for the record",
+        "b3 truncates its log to offset 1, which removes the record. No replica has the record anymore",
     ];
     assert_eq!(texts, expected);
 }
@@ -47,15 +47,15 @@ fn a_read_record_is_followed_to_its_commit() {
     };
     let texts = texts(&events, record);
     let expected = [
-        "p1 sends it to orders-0 with acks=all: key \"k2\", value \"p1-000004\"",
-        "b3 appends it at offset 3, in epoch e0",
-        "b2 copies it from b3",
-        "b1 copies it from b3",
-        "b3 advances the high watermark to 4: the record is committed, and consumers may read it",
-        "p1 learns that it is stored: it is acknowledged",
-        "c1 reads it",
-        "c1 has processed it",
-        "b1 stores offset 10 for group billing: it continues after the record",
+        "p1 sends the record to orders-0 with acks=all (key \"k2\", value \"p1-000004\")",
+        "b3 appends the record at offset 3 in epoch 0",
+        "b2 replicates the record from b3",
+        "b1 replicates the record from b3",
+        "b3 advances the high watermark to 4, so the record is committed and visible to consumers",
+        "p1 receives the acknowledgment for the record",
+        "c1 reads the record",
+        "c1 finishes processing the record",
+        "b1 commits offset 10 for group billing, so the group will resume after the record",
     ];
     assert_eq!(texts, expected);
 }
@@ -96,17 +96,18 @@ send = [{ at = "2.1s", key = "a" }, { at = "2.2s", key = "b" }, { at = "3.1s", k
             .map(|text| text.split_once(' ').unwrap_or_default().1.to_owned())
             .collect::<Vec<_>>()
     };
-    let committed = "commits its transaction (producer 0, epoch 1) with the marker at 2: \
-                     consumers with read_committed get it once the marker is committed";
+    let committed = "commits the record's transaction (producer 0, epoch 1) with a marker at offset 2, \
+                     so read_committed consumers can read the record once the marker is committed";
     let replicated = |end: u64| {
-        let waits = "consumers with read_committed wait for the end of its transaction";
-        format!("advances the high watermark to {end}: the record is replicated, and {waits}")
+        let waits = "read_committed consumers must wait until its transaction ends";
+        format!("advances the high watermark to {end}, so the record is replicated, but {waits}")
     };
-    assert_eq!(leaders(b"a"), ["begins the transaction of producer 0 (epoch 0) with it", &replicated(1), committed]);
-    let appended = "appends it at offset 1, in epoch e0, in the transaction of producer 0 (epoch 0)";
+    assert_eq!(leaders(b"a"), ["opens a transaction for producer 0 (epoch 0) with the record", &replicated(1), committed]);
+    let appended = "appends the record at offset 1 in epoch 0, as part of a transaction by producer 0 (epoch 0)";
     assert_eq!(leaders(b"b"), [appended, &replicated(2), committed]);
-    let aborted = "aborts its transaction (producer 0, epoch 2) with the marker at 4: consumers with read_committed skip it";
-    assert_eq!(leaders(b"c"), ["begins the transaction of producer 0 (epoch 1) with it", &replicated(4), aborted]);
+    let aborted = "aborts the record's transaction (producer 0, epoch 2) with a marker at offset 4, \
+                   so read_committed consumers will skip the record";
+    assert_eq!(leaders(b"c"), ["opens a transaction for producer 0 (epoch 1) with the record", &replicated(4), aborted]);
 }
 
 #[test]
@@ -121,6 +122,6 @@ fn a_record_has_the_send_of_its_own_life() {
         .expect("a good scenario");
     let events = events(&scenario);
     let [first, ..] = with_key(&events, b"k2")[..] else { panic!("there is a record with this key") };
-    let is_sent = |text: &&String| text.contains("sends it to");
+    let is_sent = |text: &&String| text.contains("sends the record to");
     assert_eq!(texts(&events, first).iter().filter(is_sent).count(), 1);
 }

@@ -76,7 +76,7 @@ fn the_next_transaction_commits_the_late_order_of_t1() {
     let scenario = Scenario::read(&goes_on, "t1").expect("it has three calls more");
     let outcome = hold(&scenario, scenario.seed);
     let wrong = violated(&outcome);
-    let is_committed = "transaction 2 of shop was aborted by its application, and records of it are committed";
+    let is_committed = "transaction 2 of shop was aborted by the application, but some of its records were committed";
     assert!(wrong.iter().any(|wrong| wrong.contains(is_committed)), "{wrong:#?}");
 }
 

@@ -57,34 +57,38 @@ fn a_fault_strikes_a_region_with_its_clients_or_the_line_between_two() {
 fn a_mistake_has_its_place_and_says_what_to_write() {
     let with_fault = |keys: &str| format!("[\"b2\", \"c\"]\n[[faults]]\nat = \"1s\"\n{keys}");
     let cases = [
-        ("[\"b2\", \"c\"]", "[]", "s.toml:13:12: the region `east` has no machines (write its servers and clients"),
-        ("machines = [\"b2\", \"c\"]", "", "s.toml:11:1: [[regions]] needs `machines`"),
+        ("[\"b2\", \"c\"]", "[]", "s.toml:13:12: region `east` has no machines (list the region's servers and clients"),
+        ("machines = [\"b2\", \"c\"]", "", "s.toml:11:1: [[regions]] is missing the required key `machines`"),
         (
             "east = \"70ms\"",
             "south = \"70ms\"",
-            "s.toml:10:14: the region `south` has no machines (add [[regions]] with name = \"south\"",
+            "s.toml:10:14: unknown region `south` (add a [[regions]] table with name = \"south\"",
         ),
         ("east = \"70ms\"", "eats = \"70ms\"", "(did you mean `east`?)"),
-        ("east = \"70ms\"", "west = \"1ms\"", "s.toml:10:14: the region `west` cannot have a distance to itself (remove it"),
-        ("distance = { east = \"70ms\" }", "", "s.toml:8:8: there is no distance between `west` and `east` (write the round trip"),
+        ("east = \"70ms\"", "west = \"1ms\"", "s.toml:10:14: region `west` cannot have a distance to itself (remove this entry"),
+        ("distance = { east = \"70ms\" }", "", "s.toml:8:8: missing distance between `west` and `east` (add the round-trip time"),
         ("\"70ms\"", "70", "s.toml:10:21: `east` must be a time"),
         ("\"70ms\"", "\"70s\"", "s.toml:10:21: a distance must be at most 10s"),
-        ("[\"b2\", \"c\"]", "[\"b2\"]\ndistance = { west = \"7ms\" }", "s.toml:14:21: `west` says that its distance to `east` is"),
-        ("[\"b2\", \"c\"]", "[\"b2\", \"b1\"]", "s.toml:13:19: `b1` is in the region `west` already"),
-        ("[\"b2\", \"c\"]", "[\"c\"]", "s.toml:9:12: `b2` is in no region (add \"b2\""),
-        ("[\"b2\", \"c\"]", "[\"b2\", \"shpo\"]", "s.toml:13:19: there is no process `shpo` (did you mean `shop`?)"),
-        ("name = \"east\"", "name = \"west\"", "s.toml:12:8: there are two regions named `west`"),
-        ("name = \"east\"", "name = \"shop\"", "s.toml:12:8: `shop` is a client"),
-        ("name = \"east\"", "name = \"b7\"", "s.toml:12:8: `b7` has another meaning in faults"),
-        ("name = \"east\"", "name = \"far east\"", "s.toml:12:8: `far east` is not a valid name of a region"),
-        ("brokers = 2", "brokers = 2, racks = [\"A\", \"B\"]", "`racks` and [[regions]] exclude each other (remove `racks`"),
-        ("[\"b2\", \"c\"]", &with_fault("crash = \"wets\""), "there is no process or region `wets` (did you mean `west`?)"),
-        ("[\"b2\", \"c\"]", &with_fault("crash = \"region(x)\""), "there is no region `x` (there are west, east)"),
+        (
+            "[\"b2\", \"c\"]",
+            "[\"b2\"]\ndistance = { west = \"7ms\" }",
+            "s.toml:14:21: `west` already sets its distance to `east` to",
+        ),
+        ("[\"b2\", \"c\"]", "[\"b2\", \"b1\"]", "s.toml:13:19: `b1` is already in region `west`"),
+        ("[\"b2\", \"c\"]", "[\"c\"]", "s.toml:9:12: `b2` does not belong to any region (add \"b2\""),
+        ("[\"b2\", \"c\"]", "[\"b2\", \"shpo\"]", "s.toml:13:19: unknown process `shpo` (did you mean `shop`?)"),
+        ("name = \"east\"", "name = \"west\"", "s.toml:12:8: duplicate region name `west`"),
+        ("name = \"east\"", "name = \"shop\"", "s.toml:12:8: `shop` is already the name of a client"),
+        ("name = \"east\"", "name = \"b7\"", "s.toml:12:8: `b7` is reserved as a fault target"),
+        ("name = \"east\"", "name = \"far east\"", "s.toml:12:8: `far east` is not a valid region name"),
+        ("brokers = 2", "brokers = 2, racks = [\"A\", \"B\"]", "`racks` and [[regions]] are mutually exclusive (remove `racks`"),
+        ("[\"b2\", \"c\"]", &with_fault("crash = \"wets\""), "unknown process or region `wets` (did you mean `west`?)"),
+        ("[\"b2\", \"c\"]", &with_fault("crash = \"region(x)\""), "unknown region `x` (the valid names are west, east)"),
         ("[\"b2\", \"c\"]", &with_fault("cut = [\"west\", \"west\"]"), "the same region is on both sides of `cut`"),
         (
             "[\"b2\", \"c\"]",
             &with_fault("clock-jump = { process = \"east\", by = \"1s\" }"),
-            "`east` is a region (name one of b2, c-1",
+            "`east` is a region (choose one of b2, c-1",
         ),
     ];
     for (old, new, expected) in cases {
@@ -122,10 +126,10 @@ fn a_file_cannot_strike_the_other_cluster_or_lead_to_a_third() {
     for (west, expected) in [
         (
             "faults = [{ at = \"1s\", crash = \"east/b1\" }]",
-            "west.toml:4:32: `east/b1` belongs to the other cluster (write this fault",
+            "west.toml:4:32: `east/b1` belongs to the other cluster (move this fault",
         ),
         ("faults = [{ at = \"1s\", power-off = \"east\" }]", "`east` belongs to the other cluster"),
-        ("line = { to = \"north\" }", "west.toml:4:15: the other cluster is `east` (write to = \"east\")"),
+        ("line = { to = \"north\" }", "west.toml:4:15: the other cluster is named `east` (use to = \"east\")"),
     ] {
         let mistake = pair(west, "").expect_err(west);
         assert!(mistake.contains(expected), "{west}: {mistake}");

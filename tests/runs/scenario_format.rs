@@ -109,7 +109,7 @@ fn every_modelled_key_of_kafkas_is_in_the_schema_with_its_sentence() {
         let doc = find("producers", key.name).unwrap_or_else(|| panic!("{} is missing", key.name));
         assert!(doc.starts_with(key.doc.trim()), "{doc}");
     }
-    assert_eq!(find("topics", "remote.storage.enable").as_deref(), Some("Has no effect in this simulation."));
+    assert_eq!(find("topics", "remote.storage.enable").as_deref(), Some("This key has no effect in the simulator."));
     let mut names = CHECKS.to_vec();
     names.sort_unstable();
     names.dedup();
@@ -132,8 +132,8 @@ const OWN_KEYS: &[(&str, Result<&str, &str>)] = &[
     ("id", Err("`id` cannot be changed by a setting")),
     ("count", Err("`count` cannot be changed by a setting")),
     ("number", Err("`number` cannot be changed by a setting")),
-    ("group", Err("`group` has another name in settings (write `consumer.NAME.group.id`)")),
-    ("instance", Err("`instance` has another name in settings (write `consumer.NAME.group.instance.id`)")),
+    ("group", Err("`group` has a different name when used as a setting (use `consumer.NAME.group.id`)")),
+    ("instance", Err("`instance` has a different name when used as a setting (use `consumer.NAME.group.instance.id`)")),
     ("topics", Err("`topics` cannot be changed by a setting")),
     ("pattern", Err("`pattern` cannot be changed by a setting")),
     ("assign", Err("`assign` cannot be changed by a setting")),
@@ -141,8 +141,8 @@ const OWN_KEYS: &[(&str, Result<&str, &str>)] = &[
     ("start", Ok("1s")),
     ("start-every", Ok("20ms")),
     ("stop", Ok("3s")),
-    ("config", Err("`config` has another name in settings (write `consumer.NAME.KEY`)")),
-    ("processing", Err("`processing` has another name in settings (write `consumer.NAME.processing.KEY`)")),
+    ("config", Err("`config` has a different name when used as a setting (use `consumer.NAME.KEY`)")),
+    ("processing", Err("`processing` has a different name when used as a setting (use `consumer.NAME.processing.KEY`)")),
     ("do", Err("`do` cannot be changed by a setting")),
     ("processing.per-record", Ok("3ms")),
     ("processing.per-poll", Ok("3ms")),
@@ -151,15 +151,17 @@ const OWN_KEYS: &[(&str, Result<&str, &str>)] = &[
     ("processing.promise", Ok("none")),
     (
         "processing.writes",
-        Err("`processing.writes` is a table, so set its keys one by one (`processing.writes.topic`, `processing.writes.above`)"),
+        Err(
+            "`processing.writes` is a table, so its keys must be set individually (`processing.writes.topic`, `processing.writes.above`)",
+        ),
     ),
-    ("user", Err("`1` is no user")),
+    ("user", Err("unknown user `1`")),
     ("processing.writes.topic", Ok("orders-0")),
     ("processing.writes.above", Ok("-7")),
     (
         "processing.writes.config",
         Err(
-            "`processing.writes.config` is a table, so set its keys one by one (write Kafka's keys without it: `processing.writes.KEY`)",
+            "`processing.writes.config` is a table, so its keys must be set individually (omit the table name when setting a Kafka key, as in `processing.writes.KEY`)",
         ),
     ),
 ];
@@ -221,16 +223,16 @@ fn what_an_application_writes_is_set_and_what_is_wrong_of_it_is_named() {
     let later = message("consumer.c1.start", "1s").expect("a time");
     assert_eq!(later.consumers.first().map(|one| one.start.0), Some(1_000_000));
     for (key, value, wanted) in [
-        ("c2.processing.writes.above", "3", "`writes` needs a topic (set `processing.writes.topic` as well)"),
+        ("c2.processing.writes.above", "3", "`writes` requires a topic (also set `processing.writes.topic`)"),
         (
             "c1.processing.writes.above",
             "much",
-            "`processing.writes.above` must be a whole number of at least -9223372036854775808, not the string \"much\" ()",
+            "`processing.writes.above` must be an integer of at least -9223372036854775808, not the string \"much\" ()",
         ),
-        ("c1.processing.writes.topic", "order", "there is no topic `order` (did you mean `orders`?)"),
+        ("c1.processing.writes.topic", "order", "unknown topic `order` (did you mean `orders`?)"),
         ("c1.processing.writes.topics", "orders", "`writes` has no key `topics` (did you mean `processing.writes.topic`?)"),
-        ("c1.processing.writes.acsk", "1", "Kafka has no producer key `acsk` (did you mean `acks`?)"),
-        ("c1.processing.writes.linger.ms", "-4", "`linger.ms` cannot be `-4`: it must be at least 0 ()"),
+        ("c1.processing.writes.acsk", "1", "Kafka has no producer configuration key `acsk` (did you mean `acks`?)"),
+        ("c1.processing.writes.linger.ms", "-4", "`linger.ms` cannot be `-4`: the value must be at least 0 ()"),
         ("c1.processing.comit", "each", "`processing` has no key `comit` (did you mean `processing.commit`?)"),
         ("c1.processing.commit", "aftr", "`processing.commit` cannot be \"aftr\" (did you mean \"after\"?)"),
         ("c1.processing.hands-over", "maybe", "`processing.hands-over` must be true or false, not the string \"maybe\" ()"),
@@ -239,13 +241,13 @@ fn what_an_application_writes_is_set_and_what_is_wrong_of_it_is_named() {
         (
             "c1.from",
             "end",
-            "`from` needs `assign`: a member of a group starts at the committed offset (without a committed offset `auto.offset.reset` decides)",
+            "`from` requires `assign`, because a group member starts at its committed offset (use `auto.offset.reset` to choose the position when there is no committed offset)",
         ),
         ("c2.from", "middle", "`from` cannot be \"middle\" (expected one of \"beginning\", \"end\")"),
         (
             "c1.config.max.poll.records",
             "3",
-            "`config.max.poll.records` has another name in settings (write `consumer.NAME.max.poll.records`)",
+            "`config.max.poll.records` has a different name when used as a setting (use `consumer.NAME.max.poll.records`)",
         ),
     ] {
         assert_eq!(message(&format!("consumer.{key}"), value).err().as_deref(), Some(wanted), "{key}={value}");
@@ -307,7 +309,10 @@ fn accepts_members(schema: &Value, members: &serde_json::Map<String, Value>, pat
         if names.is_some_and(|names| !names.iter().any(|known| known.as_str() == Some(name))) {
             return Err(format!("{path}: unknown key"));
         }
-        match schema.get("properties").and_then(|properties| properties.get(name)).or_else(|| schema.get("additionalProperties")) {
+        let current = schema.get("properties").and_then(|properties| properties.get(name));
+        // The schema lists a key's former name as a pattern that matches only that name.
+        let former = schema.get("patternProperties").and_then(|patterns| patterns.get(format!("^{name}$")));
+        match current.or(former).or_else(|| schema.get("additionalProperties")) {
             Some(Value::Bool(false)) => return Err(format!("{path}: unknown key")),
             Some(below) => accepts(below, member, &path)?,
             None => {}

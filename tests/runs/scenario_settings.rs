@@ -87,15 +87,18 @@ fn a_topics_size_and_a_producers_load_are_set_too() {
         Ok(_) => panic!("{key}={value} is taken"),
         Err(ScenarioError { message, help, .. }) => format!("{message} ({})", help.unwrap_or_default()),
     };
-    assert_eq!(message("producer.p1.load.keys", "3"), "a load needs `rate` (set `load.rate` as well)");
-    assert_eq!(message("producer.p1.load", "3"), "`load` has another name in settings (write `producer.NAME.load.KEY`)");
+    assert_eq!(message("producer.p1.load.keys", "3"), "`load` requires `rate` (also set `load.rate`)");
+    assert_eq!(
+        message("producer.p1.load", "3"),
+        "`load` has a different name when used as a setting (use `producer.NAME.load.KEY`)"
+    );
     assert_eq!(
         message("producer.p1.topic", "bills"),
-        "`topic` cannot be changed by a setting (settings of a producer are `start`, `user`, `load.KEY` and Kafka's keys)"
+        "`topic` cannot be changed by a setting (the available settings for a producer are `start`, `user`, `load.KEY` and Kafka's configuration keys)"
     );
     assert_eq!(
         message("topic.orders.replication-factor", "4"),
-        "4 replicas need 4 brokers, but there are 3 (a broker has at most one replica of a partition)"
+        "a replication factor of 4 requires 4 brokers, but there are only 3 brokers (a broker can host at most one replica of each partition)"
     );
 }
 
@@ -120,18 +123,18 @@ fn a_wrong_setting_is_pointed_at_where_it_was_typed() {
     };
     assert_eq!(
         message("producer.p1.acsk", "all"),
-        "--set producer.p1.acsk=all [producer.p1.acsk] Kafka has no producer key `acsk` (did you mean `acks`?)"
+        "--set producer.p1.acsk=all [producer.p1.acsk] Kafka has no producer configuration key `acsk` (did you mean `acks`?)"
     );
     assert_eq!(
         message("topic.order.min.insync.replicas", "2"),
-        "--set topic.order.min.insync.replicas=2 [topic.order.min.insync.replicas] there is no topic `order` \
+        "--set topic.order.min.insync.replicas=2 [topic.order.min.insync.replicas] unknown topic `order` \
          (did you mean `orders`?)"
     );
     assert_eq!(
         message("producer.p1.linger.ms", "-4"),
-        "--set producer.p1.linger.ms=-4 [-4] `linger.ms` cannot be `-4`: it must be at least 0 ()"
+        "--set producer.p1.linger.ms=-4 [-4] `linger.ms` cannot be `-4`: the value must be at least 0 ()"
     );
-    assert_eq!(message("", ""), "--set = [] Kafka has no broker key `` ()");
+    assert_eq!(message("", ""), "--set = [] Kafka has no broker configuration key `` ()");
 }
 
 #[test]
@@ -171,7 +174,7 @@ fn a_wrong_added_fault_is_pointed_at_where_it_was_typed() {
     };
     assert_eq!(
         message(r#"at = "1s", crash = "b7""#),
-        "--fault:1:20: there is no process `b7` (there are b1 to b3, k1, p1, c1, admin) [\"b7\"]"
+        "--fault:1:20: unknown process `b7` (the processes are b1 to b3, k1, p1, c1, admin) [\"b7\"]"
     );
     assert_eq!(
         message(r#"at = "1s", crush = "b1""#),
@@ -179,9 +182,12 @@ fn a_wrong_added_fault_is_pointed_at_where_it_was_typed() {
     );
     assert_eq!(
         message(r#"at = "1s" crash = "b1""#),
-        "--fault:1:11: this is not TOML: missing comma between key-value pairs, expected `,` []"
+        "--fault:1:11: invalid TOML: missing comma between key-value pairs, expected `,` []"
     );
-    assert_eq!(message(""), "--fault: a fault needs `at` or `after` (at = \"1.2s\", or after = \"p1 ack 2\") []");
+    assert_eq!(
+        message(""),
+        "--fault: a fault requires `at` or `after` (add a key such as at = \"1.2s\" or after = \"p1 ack 2\") []"
+    );
 }
 
 #[test]
@@ -189,7 +195,7 @@ fn a_fault_cannot_be_added_to_a_list_and_that_is_said() {
     let text = "name = \"x\"\nduration = \"4s\"\nfaults = [{ at = \"1s\", crash = \"b1\" }]\n[cluster]\nbrokers = 1\n";
     let scenario = Scenario::read(text, "x.toml").expect("a list is a list of tables");
     let mistake = scenario.with_fault(r#"at = "2s", restart = "b1""#).expect_err("TOML does not extend lists");
-    assert_eq!(mistake.help.as_deref(), Some("to add one, write the list as [[faults]] tables"));
+    assert_eq!(mistake.help.as_deref(), Some("to add an entry, rewrite the inline list as [[faults]] tables"));
 }
 
 #[test]
@@ -215,14 +221,14 @@ fn pins_are_read_and_written_alike() {
     let pinned = scenario.with_pin("loss b2->b3 fetch-response #17 = drop").expect("a pin");
     assert_eq!(pinned.pins, [pin]);
     for (wrong, message) in [
-        ("", "`` has no answer"),
+        ("", "`` does not specify an outcome"),
         ("= drop", "the kind of choice is missing"),
-        ("loss = drop", "`loss` needs a process"),
-        ("loss b1 fetch = drop", "`loss` needs a sender and a receiver"),
-        ("loss b1->b2 = drop", "`loss` needs a message"),
+        ("loss = drop", "`loss` requires a process"),
+        ("loss b1 fetch = drop", "`loss` requires a sender and a receiver"),
+        ("loss b1->b2 = drop", "`loss` requires a message type"),
         ("loss b1->b2 fetch fetch = drop", "unexpected word `fetch`"),
-        ("loss b1->b2 fetsh = drop", "there is no message `fetsh`"),
-        ("loss b1->b2 fetch #x = drop", "`#x` is not a number: `#0` is the first"),
+        ("loss b1->b2 fetsh = drop", "unknown message type `fetsh`"),
+        ("loss b1->b2 fetch #x = drop", "`#x` is not a valid occurrence: occurrences are numbered from `#0`"),
         ("latency b1->b2 fetch = soon", "`latency` cannot be `soon`"),
     ] {
         assert_eq!(scenario.pin(wrong).map_err(|mistake| mistake.message), Err(message.to_owned()));
@@ -241,17 +247,14 @@ fn what_is_no_scenario_file_is_refused_in_plain_words() {
         let mistake = Scenario::load(&path).expect_err("it is no scenario").to_string();
         mistake.replace(&path.display().to_string(), name)
     };
-    let empty = "empty.toml: is empty (a scenario has at least a `name`, a `duration` and a [cluster])";
+    let empty = "empty.toml: the file is empty (a scenario requires at least `name`, `duration` and [cluster])";
     assert_eq!(message("empty.toml", Some(b"")), empty);
     assert_eq!(message("empty.toml", Some(b" \n\n")), empty);
-    assert_eq!(message("missing.toml", None), "missing.toml: there is no such file");
+    assert_eq!(message("missing.toml", None), "missing.toml: no such file");
     let directory = Scenario::load(&folder).expect_err("a directory").message;
-    assert_eq!(directory, "is a directory, and a scenario is a TOML file");
-    assert_eq!(message("large.toml", Some(&vec![b'#'; 50 << 20])), "large.toml: is larger than 16 MiB");
-    assert_eq!(
-        message("binary.toml", Some(b"name = \"\xff\"")),
-        "binary.toml: is not UTF-8 text: byte 8 is not part of a character"
-    );
+    assert_eq!(directory, "expected a TOML file, but this path is a directory");
+    assert_eq!(message("large.toml", Some(&vec![b'#'; 50 << 20])), "large.toml: the file is larger than 16 MiB");
+    assert_eq!(message("binary.toml", Some(b"name = \"\xff\"")), "binary.toml: the file is not UTF-8 text: byte 8 is invalid");
     fs::remove_dir_all(&folder).expect("the test's own folder");
 }
 

@@ -232,10 +232,10 @@ fn the_order_of_writes_is_a_dependency_only_if_asked_for() {
 #[test]
 fn a_yes_is_proven_or_the_answer_says_what_was_not_tested() {
     let validity = |operations: &[&str]| judged(&edn(operations), JudgeOptions::default()).validity;
-    assert_eq!(validity(&[]), Validity::Untested("the history has no operation"));
-    assert_eq!(validity(&["0 fail send [[:send 0 1]]", "1 ok poll [[:poll {}]]"]), Validity::Untested("no record was read"));
+    assert_eq!(validity(&[]), Validity::Untested("the history contains no operations"));
+    assert_eq!(validity(&["0 fail send [[:send 0 1]]", "1 ok poll [[:poll {}]]"]), Validity::Untested("no records were read"));
     let only_unanswered = ["0 info send [[:send 0 1]]", "1 ok poll [[:poll {0 [[0 1]]}]]"];
-    assert_eq!(validity(&only_unanswered), Validity::Untested("no record was acknowledged"));
+    assert_eq!(validity(&only_unanswered), Validity::Untested("no records were acknowledged"));
 
     let clean = judged(&edn(CASES[0].1), JudgeOptions::default());
     let untested = ["G1a", "precommitted-read", "poll-skip", "nonmonotonic-poll", "int-nonmonotonic-send", "int-send-skip"];

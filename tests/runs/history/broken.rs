@@ -12,32 +12,32 @@ const GOOD: &str =
 #[test]
 fn an_error_names_its_line_and_the_operations_before_it_are_kept() {
     let cases = [
-        ("{:process 0, :type :ok, :f :poll, :value [[:poll {}]]}", "process 0 completes an operation that it has not begun"),
+        ("{:process 0, :type :ok, :f :poll, :value [[:poll {}]]}", "process 0 completes an operation that it never invoked"),
         (
             "{:process 1, :type :invoke, :f :poll}{:process 1, :type :ok, :f :send}",
-            "process 1 completes :send, and has begun :poll in line 3",
+            "process 1 completes :send, but it invoked :poll on line 3",
         ),
         (
             "{:process 1, :type :invoke, :f :poll}{:process 1, :type :invoke, :f :poll}",
-            "process 1 begins an operation before that of line 3 has completed",
+            "process 1 invokes an operation before its operation on line 3 has completed",
         ),
         ("{:type :ok, :f :poll}", "this operation has no `:process`"),
         ("{:process 0, :f :poll}", "this operation has no `:type`"),
         ("{:process 0, :type :invoke}", "this operation has no `:f`"),
-        ("{:process 0, :type 7, :f :poll}", "`:type` is one of :invoke, :ok, :fail and :info"),
-        ("{:process \"a\"}", "`:process` is a number, or a keyword such as :nemesis"),
+        ("{:process 0, :type 7, :f :poll}", "`:type` must be :invoke, :ok, :fail or :info"),
+        ("{:process \"a\"}", "`:process` must be a number or a keyword such as :nemesis"),
         (
             "{:process 0, :type :invoke, :f :send, :value [[:sned 0 1]]}",
             "expected [:send key value] or [:poll {key [[offset value] …]}]",
         ),
-        ("{:process 0, :type :invoke, :f :poll, :value [[:poll {0 [7]}]]}", "a record that was read is [offset value]"),
-        ("{:process 0, :type :invoke, :f :poll, :value [[:poll {0 [[:a 7]]}]]}", "an offset is a number or nil"),
-        ("{:process 0, :type ", "the file ends before the `}` of line 3"),
-        ("{:process 0, :value [1 2}", "`}` where the `]` of line 3 was expected"),
-        ("]", "`]` closes nothing"),
-        ("{:error \"no end", "this string has no end"),
-        ("#_", "`#_` has nothing to discard"),
-        ("name = \"a scenario\"", "an operation is expected, such as {:process 0, :type :invoke, :f :poll, :value [[:poll]]}"),
+        ("{:process 0, :type :invoke, :f :poll, :value [[:poll {0 [7]}]]}", "expected a polled record of the form [offset value]"),
+        ("{:process 0, :type :invoke, :f :poll, :value [[:poll {0 [[:a 7]]}]]}", "an offset must be a number or nil"),
+        ("{:process 0, :type ", "unexpected end of file: expected `}` to close the bracket opened on line 3"),
+        ("{:process 0, :value [1 2}", "unexpected `}`: expected `]` to close the bracket opened on line 3"),
+        ("]", "unexpected `]`: there is no open bracket to close"),
+        ("{:error \"no end", "unterminated string"),
+        ("#_", "expected a form after `#_`"),
+        ("name = \"a scenario\"", "expected an operation, such as {:process 0, :type :invoke, :f :poll, :value [[:poll]]}"),
     ];
     for (line, message) in cases {
         let read = read(&format!("{GOOD}{line}"));
@@ -51,7 +51,10 @@ fn an_error_names_its_line_and_the_operations_before_it_are_kept() {
 fn nesting_without_end_is_refused_and_costs_no_stack() {
     let deep = "[".repeat(10_000_000);
     let error = read(&format!("{GOOD}{{:process 0, :error {deep}")).error.expect("it is refused");
-    assert_eq!((error.line, error.message.as_str()), (3, "more than 256 brackets are open here: this is no history"));
+    assert_eq!(
+        (error.line, error.message.as_str()),
+        (3, "brackets are nested more than 256 levels deep, so this file is not a valid history")
+    );
     let discarded = "#_".repeat(1_000_000) + &"1 ".repeat(1_000_000);
     assert_eq!(read(&(discarded + GOOD)).error, None);
     let tags = "#a ".repeat(1_000_000);
@@ -81,9 +84,15 @@ impl Read for Failing {
 fn a_string_without_end_and_a_broken_disk_end_the_reading() {
     let read = |rest: Box<dyn Read>| History::read(format!("{GOOD}\"").as_bytes().chain(rest));
     let endless = read(Box::new(Endless));
-    assert_eq!(endless.error.map(|error| error.to_string()).as_deref(), Some("line 3: a string of more than 1048576 bytes"));
+    assert_eq!(
+        endless.error.map(|error| error.to_string()).as_deref(),
+        Some("line 3: a string is longer than the limit of 1048576 bytes")
+    );
     let failed = read(Box::new(Failing));
-    assert_eq!(failed.error.map(|error| error.to_string()).as_deref(), Some("line 3: cannot be read further: the disk is broken"));
+    assert_eq!(
+        failed.error.map(|error| error.to_string()).as_deref(),
+        Some("line 3: cannot read the rest of the file: the disk is broken")
+    );
     assert_eq!(failed.history.operations.len(), 1);
 }
 
