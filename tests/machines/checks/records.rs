@@ -99,7 +99,7 @@ fn a_promise_that_is_not_made_is_never_called_ok_and_decides_only_when_it_is_nam
     let results = cluster.judge(unclean.clone());
     let lost = named(&results, "acks-all-durable");
     assert_eq!((lost.status, lost.decides), (Status::NotPromised, false));
-    assert!(lost.detail.contains("it happened"), "{}", lost.detail);
+    assert!(lost.detail.contains("in this run, an acknowledged record was lost"), "{}", lost.detail);
     let advisory = named(&results, "any-ack-durable");
     assert_eq!((advisory.status, advisory.decides), (Status::Violated, false));
 
@@ -191,16 +191,16 @@ fn the_verdict_of_a_lost_acknowledgement_tells_its_story_in_twelve_lines() {
     let results = cluster.judge(Promises { acks: [Acks::Leader].into(), ..Promises::default() });
     let verdict = Verdict::of(&cluster.events, named(&results, "any-ack-durable"), None);
     assert!(verdict.lines().len() <= Verdict::LINES_MAX);
-    let expected = r#"any-ack-durable is violated at step 68 (0.069s): No acknowledged record at all is lost (advisory: acks=1 does not promise it).
-  lost      orders-0 offset 4@e0: key "5", value "5"
-  acked     by b1 to p1 at step 65 (0.066s), send 5, acks=1
-  copies    then on b1 (ISR {1,2,3}); b2 ended at 4, b3 ended at 4
-  doomed    at step 68 (0.069s): b2 became leader in e1 without it, its log ending at 4
-  last copy at step 82 (0.083s): b1 truncated its log from 5 to 4: its leader's log differs from there
-  now       b2 leads in e1 and has key "6", value "6" of e1 there
-  kept by   producer.p1.acks=all: the leader then answers when the whole ISR has the record
-  again     tribunal run lost-ack --seed 0x2A17
-  then      tribunal run lost-ack --seed 0x2A17 --set producer.p1.acks=all
+    let expected = r#"any-ack-durable violated at step 68 (0.069s): an acknowledged record was lost (orders-0, offset 4, key "5", value "5")
+  Acked     at step 65 (0.066s): b1 acknowledged the record to p1 with acks=1 in leader epoch 0
+  Replicas  b1 had the record, and the ISR was {1,2,3}; the other logs ended earlier (b2 at offset 4, b3 at offset 4)
+  Lost      at step 68 (0.069s): b2 became leader in epoch 1 without the record (log end offset 4)
+  Removed   at step 82 (0.083s): b1 truncated its log to offset 4 (from 5) to match the leader
+  Now       b2 is the leader in epoch 1 and has a different record at that offset (key "6", value "6", epoch 1)
+  Cause     With acks=1, the leader responds before any follower has the record.
+  Fix       Try producer.p1.acks=all: the leader then responds only after all in-sync replicas have the record.
+            tribunal run lost-ack --seed 0x2A17 --set producer.p1.acks=all
+  Replay    tribunal run lost-ack --seed 0x2A17
 "#;
     assert_eq!(verdict.to_string(), expected);
 }
@@ -370,7 +370,8 @@ fn a_verdict_on_any_other_check_says_what_was_found() {
     cluster.push(b(2), ReplicaFact::HighWatermarkLearned { partition: ORDERS, old, new });
     let results = cluster.judge(Promises::default());
     let verdict = Verdict::of(&cluster.events, named(&results, "offset-bounds"), None).to_string();
-    assert!(verdict.contains("orders-0 on b2: log start 0, high watermark 99, log end 7"), "{verdict}");
+    let expected = "orders-0 on b2 has inconsistent offsets: log start offset 0, high watermark 99, log end offset 7";
+    assert!(verdict.contains(expected), "{verdict}");
 }
 
 #[test]

@@ -110,7 +110,8 @@ fn a_clock_that_jumped_deletes_young_records_which_is_reported_and_no_violation(
     let results = cluster.judge(Promises::default());
     let result = results.iter().find(|result| result.name == "retention-contract").expect("it is in the table");
     assert_eq!(result.status, Status::Ok);
-    assert!(result.detail.contains("by true time the segment at orders-0 offset 0 was"), "{}", result.detail);
+    let expected = "the segment at offset 0 of orders-0 was deleted when its true age was only";
+    assert!(result.detail.contains(expected), "{}", result.detail);
     assert_eq!((cluster.counts().segments_deleted_early, cluster.counts().segments_deleted_late), (1, 0));
     for follower in 2..=3 {
         let (old, new) = (Offset(0), Offset(4));

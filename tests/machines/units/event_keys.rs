@@ -19,9 +19,9 @@ fn a_groups_keys_say_whose_they_are() {
     let at = NamedPartition { topic: "orders".to_owned(), partition: PartitionIndex(3) };
     assert_eq!(words(&GroupKey::Offset(group.clone(), at), 14), "g1 orders-3");
     assert_eq!(words(&GroupKey::Classic(group.clone()), 14), "g1");
-    assert_eq!(words(&GroupKey::TargetEpoch(group.clone()), 14), "g1 plan");
+    assert_eq!(words(&GroupKey::TargetEpoch(group.clone()), 14), "g1 target");
     let member = Arc::new("c1-b1.1.1".to_owned());
-    assert_eq!(words(&GroupKey::Current(group.clone(), Arc::clone(&member)), 24), "g1 c1-b1.1.1 has");
+    assert_eq!(words(&GroupKey::Current(group.clone(), Arc::clone(&member)), 24), "g1 c1-b1.1.1 current");
     assert_eq!(words(&GroupKey::Current(group, member), 14), "g1 c1-b1.1.1");
 }
 

@@ -133,7 +133,7 @@ fn a_fault_whose_target_matches_no_process_is_not_saved() {
 fn a_record_that_no_scenario_can_hold_is_refused() {
     let mut live = Live::start(3);
     let large = RecordText { value: Some("x".repeat(17 << 20)), ..RecordText::default() };
-    assert!(live.send("payments", &large).is_err_and(|mistake| mistake.message.contains("larger than 16 MiB")));
+    assert!(live.send("payments", &large).is_err_and(|mistake| mistake.message.contains("maximum scenario size of 16 MiB")));
     assert!(matches!(live.send("payments", &record("Alice", "1")), Ok(Sent::Acknowledged(..))), "the next one is taken");
     saved(&live);
 }

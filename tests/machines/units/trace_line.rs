@@ -27,31 +27,31 @@ fn a_change_of_the_quorum_can_be_walked_from_beat_to_beat() {
     let texts: Vec<String> = beats.map(|event| format!("{} {}", event.process, event.text(&names, events).words)).collect();
     let record = traces::last(events, |event| matches!(event.fact, Fact::Raft(RaftFact::VotersChanged { .. })));
     let Fact::Raft(RaftFact::VotersChanged { voters }) = &record.fact else { unreachable!() };
-    let uses_two = |voter: &str| format!("{voter} uses the voter set k2, k3 of record {}", voters.offset);
+    let uses_two = |voter: &str| format!("{voter} adopts the voter set k2, k3 from offset {}", voters.offset);
     assert_eq!(
         texts,
         [
-            "k1 sends pre-votes in quorum epoch e0",
-            "k1 becomes a candidate in quorum epoch e1",
-            "k2 votes for k1 in e1",
-            "k3 votes for k1 in e1",
-            "k1 leads the metadata quorum from e1",
-            "k2 follows k1 in quorum epoch e1",
-            "k3 follows k1 in quorum epoch e1",
-            "k3 sends pre-votes in quorum epoch e1",
-            "k2 would not vote for k3 in e1",
-            "k2 sends pre-votes in quorum epoch e1",
-            "k2 becomes a candidate in quorum epoch e2",
-            "k3 follows k1 in quorum epoch e1",
-            "k3 votes for k2 in e2",
-            "k2 leads the metadata quorum from e2",
-            "k3 follows k2 in quorum epoch e2",
-            "k1 resigns as quorum leader in e1: no majority has fetched from it for too long",
-            "k1 sends pre-votes in quorum epoch e2",
-            "k1 sends pre-votes in quorum epoch e2",
-            "k2 would not vote for k1 in e2",
-            "k3 would not vote for k1 in e2",
-            "k1 follows k2 in quorum epoch e2",
+            "k1 requests pre-votes in quorum epoch 0",
+            "k1 becomes a candidate in quorum epoch 1",
+            "k2 votes for k1 in epoch 1",
+            "k3 votes for k1 in epoch 1",
+            "k1 becomes leader of the metadata quorum in epoch 1",
+            "k2 follows k1 in quorum epoch 1",
+            "k3 follows k1 in quorum epoch 1",
+            "k3 requests pre-votes in quorum epoch 1",
+            "k2 rejects a pre-vote request from k3 in epoch 1",
+            "k2 requests pre-votes in quorum epoch 1",
+            "k2 becomes a candidate in quorum epoch 2",
+            "k3 follows k1 in quorum epoch 1",
+            "k3 votes for k2 in epoch 2",
+            "k2 becomes leader of the metadata quorum in epoch 2",
+            "k3 follows k2 in quorum epoch 2",
+            "k1 resigns as quorum leader in epoch 1: a majority of voters stopped fetching",
+            "k1 requests pre-votes in quorum epoch 2",
+            "k1 requests pre-votes in quorum epoch 2",
+            "k2 rejects a pre-vote request from k1 in epoch 2",
+            "k3 rejects a pre-vote request from k1 in epoch 2",
+            "k1 follows k2 in quorum epoch 2",
             &uses_two("k2"),
             &uses_two("k1"),
             &uses_two("k3"),
@@ -64,6 +64,6 @@ fn a_line_shows_time_process_mark_words_and_cause() {
     let events = &traces::LOST_RECORD.events;
     let advanced = traces::first(events, |event| matches!(event.fact, Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. })));
     let line = line(advanced, &Names::of(events), events);
-    assert!(line.contains("b1   · advances high watermark orders-0 0 → 1"), "{line}");
+    assert!(line.contains("b1   · advances the high watermark of orders-0 from 0 to 1"), "{line}");
     assert!(line.contains("because"), "{line}");
 }

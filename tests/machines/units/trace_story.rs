@@ -21,8 +21,9 @@ fn story_of(wanted: impl Fn(&Event) -> bool) -> Story {
 #[test]
 fn the_crash_of_the_leader_names_what_only_it_held() {
     let story = story_of(|event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
-    assert!(story.what.contains("It led orders-0"), "{}", story.what);
-    assert!(story.what.contains("Record 4 (E) was acknowledged to p1 and is on no other replica"), "{}", story.what);
+    assert!(story.what.contains("The broker led orders-0"), "{}", story.what);
+    let expected = "The record at offset 4 (E) was acknowledged to p1 but is on no other replica";
+    assert!(story.what.contains(expected), "{}", story.what);
     assert!(story.why.first().is_some_and(|cause| cause.words.contains("crash leader(orders-0)")), "{:?}", story.why);
     assert!(story.next.is_some());
 }
@@ -30,16 +31,16 @@ fn the_crash_of_the_leader_names_what_only_it_held() {
 #[test]
 fn a_truncation_names_the_records_it_removes_and_the_broken_promise() {
     let story = story_of(|event| matches!(event.fact, Fact::Log(LogFact::LogTruncated { .. })));
-    assert!(story.what.contains("record 4 (E)"), "{}", story.what);
-    assert!(story.what.contains("last copy"), "{}", story.what);
+    assert!(story.what.contains("removes offset 4 (E)"), "{}", story.what);
+    assert!(story.what.contains("the last replica that had the record"), "{}", story.what);
 }
 
 #[test]
 fn an_acknowledgement_counts_its_copies() {
     let story = story_of(|event| matches!(&event.fact, Fact::Client(ClientFact::SendAcknowledged { send, .. }) if send.0 == 5));
-    assert!(story.what.contains("on b1 only"), "{}", story.what);
+    assert!(story.what.contains("only on b1"), "{}", story.what);
     let words: Vec<&str> = story.why.iter().map(|cause| cause.words.as_str()).collect();
-    assert!(words.iter().any(|words| words.starts_with("p1 sends E to orders-0") && words.ends_with("(send 5)")), "{words:?}");
+    assert!(words.contains(&"p1 sends \"E\" to orders-0 with acks=1"), "{words:?}");
 }
 
 #[test]
@@ -47,8 +48,8 @@ fn the_winner_of_the_quorum_tells_who_does_not_know_yet() {
     let events = &traces::TWO_SIDES.events;
     let won = traces::last(events, |event| matches!(event.fact, Fact::Raft(RaftFact::QuorumLeaderElected { .. })));
     let what = story_at(events, won.step).what;
-    assert!(what.starts_with("k2 has the votes of a majority and leads the metadata quorum in e2."), "{what}");
-    assert!(what.contains("k1 does not know"), "{what}");
+    assert!(what.starts_with("k2 wins a majority of the votes and becomes leader of the metadata quorum in epoch 2."), "{what}");
+    assert!(what.contains("k1 is unaware of the election"), "{what}");
 }
 
 #[test]
@@ -56,7 +57,7 @@ fn a_revocation_tells_what_the_next_owner_reads_again() {
     let events = &traces::GROUPS.events;
     let lost = traces::first(events, |event| matches!(event.fact, Fact::Client(ClientFact::PartitionsLost { .. })));
     let what = story_at(events, lost.step).what;
-    assert!(what.contains("it has read orders-2 to 16 and committed 12"), "{what}");
+    assert!(what.contains("had read orders-2 up to offset 16 but had committed only offset 12"), "{what}");
 }
 
 #[test]
