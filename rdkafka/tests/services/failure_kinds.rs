@@ -94,6 +94,6 @@ fn a_custom_check_is_shrunk_whatever_its_message_says() {
         testing::assert_passed_with(&scenario.build().expect("the scenario is valid"), 0..1, || MisleadingMessage);
     };
     let message = *catch_unwind(message).expect_err("the check fails").downcast::<String>().expect("the panic has a message");
-    assert!(message.contains("[[producers]]") && !message.contains("unused"), "the scenario was shrunk: {message}");
+    assert!(message.contains("\nproducers = [") && !message.contains("unused"), "the scenario was shrunk: {message}");
     assert!(message.contains("tribunal watch"), "{message}");
 }
