@@ -47,7 +47,7 @@ pub const ANOMALIES: &[AnomalyKind] = &[
     kind(
         LOST_WRITE,
         "An acknowledged record was lost, although later records in the same partition were read.",
-        "acknowledged records and reads",
+        "acknowledged records in a partition that was read",
     ),
     kind(INCONSISTENT_OFFSETS, "Two different records were observed at the same offset.", "records with offsets"),
     kind(DUPLICATE, "A record is stored at more than one offset.", "records with offsets"),

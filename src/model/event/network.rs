@@ -36,8 +36,8 @@ facts! {
             beat(false)
         /// A message was lost. `sent` is the step at which the message was sent.
         [104] MessageDropped { sent: Step, to: ProcessId, why: DropReason, fault: Option<FaultIndex> }
-            Lost "fails to deliver {name} to {to}: {why}{fault}"
-            (name = name_at(*sent, ctx), fault = optional(*fault, |fault| format!(" ({})", ctx.names.fault(fault))))
+            Lost "fails to deliver {name} to {to}{details}: {why}{fault}"
+            (name = name_at(*sent, ctx), details = details_at(*sent, ctx), fault = optional(*fault, |fault| format!(" ({})", ctx.names.fault(fault))))
             beat(*why == DropReason::Disconnected)
         /// A request was duplicated and will be delivered a second time on another connection. `sent` is the step at which the
         /// request was sent.
@@ -53,8 +53,8 @@ facts! {
         /// A message was lost in transit or is queued behind a lost message. TCP retransmits the message until it arrives or the
         /// connection is abandoned.
         [107] MessageHeld { sent: Step, to: ProcessId, why: DropReason, fault: Option<FaultIndex> }
-            Lost "cannot deliver {name} to {to} yet: {why}{fault}"
-            (name = name_at(*sent, ctx), fault = optional(*fault, |fault| format!(" ({})", ctx.names.fault(fault))))
+            Lost "cannot deliver {name} to {to}{details} yet: {why}{fault}"
+            (name = name_at(*sent, ctx), details = details_at(*sent, ctx), fault = optional(*fault, |fault| format!(" ({})", ctx.names.fault(fault))))
             beat(false)
         /// An injected fault made a server reject a request with the error `code` instead of processing the request.
         [108] RequestRefused { sent: Step, from: ProcessId, code: ErrorCode, fault: FaultIndex }

@@ -159,7 +159,7 @@ impl AckedRecords {
         let Some(first) = lost.clone().min_by_key(|record| record.offset) else { return };
         let stands = match ledger.entry(copy, first.offset) {
             Some(entry) => format!("its log has a different record from epoch {} at that offset", entry.epoch.0),
-            None => format!("its log ends at offset {}", copy.end()),
+            None => format!("its log ends before that offset (log end offset {})", copy.end()),
         };
         let lost = lost.count();
         self.lost = self.lost.max(lost as u64);

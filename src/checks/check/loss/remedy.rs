@@ -9,7 +9,8 @@ use tribunal_model::event::{Acks, TruncationReason};
 /// Returns the main cause of the loss as a sentence.
 pub(super) fn cause(story: &LossStory<'_>) -> String {
     let (holders, destroyed) = (story.copies.holders.len(), destroyed_replicas(story));
-    let disk_losses = removals(story).filter(|how| matches!(how, CopyRemoval::DiskReplaced | CopyRemoval::Recovered { .. })).count();
+    let disk_losses =
+        removals(story).filter(|how| matches!(how, CopyRemoval::DiskReplaced | CopyRemoval::Recovered { .. })).count();
     // If every replica lost the record from its disk, the election cannot be the cause of the loss.
     let is_lost_on_every_disk = disk_losses >= holders.max(2);
     match () {
@@ -46,9 +47,9 @@ pub(super) fn suggestions(story: &LossStory<'_>, names: &Names) -> Vec<Suggestio
         suggest(&["truncation=kip-279"], "a follower then truncates only the records that its leader does not have");
     }
     if is_unreplicated(story) && story.copies.isr.len() >= 2 {
-        suggest(&[&acks_all], "the leader then responds only after all in-sync replicas have the record");
+        suggest(&[&acks_all], "the leader then waits for all in-sync replicas");
     } else if is_unreplicated(story) {
-        suggest(&[&acks_all, &min_insync], "the leader then rejects writes while it is the only in-sync replica");
+        suggest(&[&acks_all, &min_insync], "an ISR of one replica then rejects writes");
     }
     if story.was_unclean {
         let key = "unclean.leader.election.enable";
@@ -58,7 +59,7 @@ pub(super) fn suggestions(story: &LossStory<'_>, names: &Names) -> Vec<Suggestio
         suggest(&[&setting], "a replica outside the ISR then cannot be elected");
     }
     if story.copies.holders.len() < 2 && story.replicas >= 2 {
-        suggest(&[&min_insync], "the leader then rejects writes while it is the only in-sync replica");
+        suggest(&[&min_insync], "an ISR of one replica then rejects writes");
     }
     if needs_eligible_leaders(story) {
         suggest(&["elr=on"], "a replica with all committed records can then be elected, and one that lost data cannot (KIP-966)");

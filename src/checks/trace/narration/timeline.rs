@@ -4,8 +4,8 @@
 //! shows faults, elections, truncations and violations, and summarizes the events between them.
 
 use tribunal_model::event::{
-    ApiKey, ClientFact, Event, EventText, Fact, FaultFact, LogFact, Mark, Names, ReplicaFact, TruncationReason, WorldFact, event_at,
-    is_internal,
+    ApiKey, ClientFact, Event, EventText, Fact, FaultFact, LogFact, Mark, Names, ReplicaFact, TruncationReason, WorldFact,
+    event_at, is_internal,
 };
 use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::sorted::SortedSet;

@@ -184,7 +184,10 @@ impl Report<'_> {
             }
         }
         if self.outcome.stored_again > 0 {
-            self.printer.text(Color::Warning, &format!("\nDuplicates: the logs contain {}", counted(self.outcome.stored_again, "duplicate record")))?;
+            self.printer.text(
+                Color::Warning,
+                &format!("\nDuplicates: the logs contain {}", counted(self.outcome.stored_again, "duplicate record")),
+            )?;
         }
         if let Some(costs) = DistanceCosts::of(&self.scenario.geography, Some(trace)) {
             self.printer.text(Color::Plain, &format!("\n{}\n{}", costs.regions_text(), costs.costs_text()))?;
@@ -300,9 +303,9 @@ fn measurements(scenario: &Scenario, outcome: &Outcome) -> String {
     let counts: Vec<_> = expected.iter().map(|spec| format!("{} {}", spec.count, spec.actual(&outcome.counts))).collect();
     let counts = (!counts.is_empty()).then(|| format!("Measured: {}", counts.join(", ")));
     let idle = outcome.idle_times.iter().map(|idle| {
-        let (group, protocol, gaps) = (&idle.group, idle.rebalancing.word(), counted(idle.gaps, "gap"));
+        let (group, protocol, gaps) = (&idle.group, idle.rebalancing.word(), counted(idle.gaps, "period"));
         let (total, longest) = (idle.total.0 / 1_000, idle.longest.0 / 1_000);
-        format!("Partitions of group {group} ({protocol}) had no owner for {total} ms in {gaps}; the longest gap was {longest} ms")
+        format!("Partitions of group {group} ({protocol}) had no owner for {total} ms in {gaps}; the longest lasted {longest} ms")
     });
     counts.into_iter().chain(idle).collect::<Vec<_>>().join("\n")
 }

@@ -117,11 +117,7 @@ pub const REPLICATION: &[Excerpt] = &[
     excerpt(
         "06-loss.txt",
         "run 06-lost-ack --long",
-        &[
-            ("≠ fault: 1.180s cut", "crashes"),
-            ("≠ fences b3", "receives a fetch from b2"),
-            ("b3   ↺ restarts", "⇤ truncates"),
-        ],
+        &[("≠ fault: 1.180s cut", "crashes"), ("≠ fences b3", "receives a fetch from b2"), ("b3   ↺ restarts", "⇤ truncates")],
     ),
     excerpt("06-verdict.txt", "run 06-lost-ack --long", &[("any-ack-durable violated at", "  Replay ")]),
     excerpt("06-why.txt", "explain 06-lost-ack --step 1.205s", &[]),
@@ -275,12 +271,7 @@ pub const REPLICATION: &[Excerpt] = &[
     excerpt(
         "08b-elr.txt",
         "run r10 --set elr=on --long",
-        &[
-            line("b3   ↺ restarts"),
-            line("removes b3 from every ISR"),
-            line("unfences b1"),
-            ("unfences b2", "★ elects b2"),
-        ],
+        &[line("b3   ↺ restarts"), line("removes b3 from every ISR"), line("unfences b1"), ("unfences b2", "★ elects b2")],
     ),
     // Checks and verdicts
     excerpt("checks-short.txt", "run 06-lost-ack", &[]),
