@@ -1,4 +1,5 @@
-//! Generates the lists of scenarios and book pages that are embedded in the binary, so that adding one only requires adding a file.
+//! Generates the lists of scenarios and book pages that are embedded in the binary, so that a new scenario or page needs no code
+//! change.
 
 use std::cmp::Ordering;
 use std::fmt::Write as _;
@@ -12,9 +13,9 @@ fn root() -> String {
     folder.into_string().expect("the package path must be valid UTF-8")
 }
 
-/// Scenarios whose reading order differs from alphabetical order. All other scenarios follow, sorted by name.
+/// Scenarios whose suggested reading order is not alphabetical. All other scenarios are listed after these, sorted by name.
 const FIRST: &[&str] = &[
-    // When several lessons share a number, the number alone selects the lesson listed first.
+    // When several lessons share a chapter number, passing just that number on the command line selects the lesson listed first.
     "08-three-controllers",
     "13-transfers",
     "21-three-regions",

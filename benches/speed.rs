@@ -177,8 +177,9 @@ fn jumps() {
     println!("  state µs    {}   (same target; restored from {} snapshots)", Spread::of(to_worlds, 1), worlds.len());
 }
 
-/// Measures the same ten seconds with a small log and with a large log, while 500 records are sent, replicated, acknowledged and
-/// consumed. The two cases alternate and their times are summed, because CPU time only has millisecond resolution.
+/// Measures the cost of ten simulated seconds in which 500 records are sent, replicated, acknowledged and consumed, once with a
+/// small log and once with a large log. The two cases run alternately and each case's times are summed, because CPU time only has
+/// millisecond resolution.
 fn cost_of_data() {
     println!("one record produced with acks=all to three replicas and consumed, trace not kept, no checks:");
     let mut measured = [1_000_u64, 1_000_000].map(|records| {
@@ -215,7 +216,7 @@ fn worlds_along(events: u32) -> Vec<Session> {
     worlds
 }
 
-/// Returns the simulator state at the end of the turn that contains `step`.
+/// Returns the simulator state at the end of the state machine call that emitted the event at `step`.
 fn world_at(worlds: &[Session], step: Step) -> Option<Session> {
     let earlier = worlds.partition_point(|session| session.world().next_step() <= step);
     let mut session = worlds.get(earlier.checked_sub(1)?)?.clone();

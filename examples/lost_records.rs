@@ -18,11 +18,12 @@ fn main() -> Result<(), Box<dyn Error>> {
     println!("acks=1: {} of {} seeds lose an acknowledged record", batch.failed, batch.seeds);
 
     if let Some(failure) = batch.failures.first() {
-        // A batch does not keep events. Rerunning the same seed reproduces the run, this time with its events.
+        // A batch of runs does not store events. Rerunning the failing seed reproduces the run and records its events.
         let outcome = tribunal::run(&scenario, failure.seed);
         let check = outcome.check(failure.check).ok_or("the batch reported an unknown check")?;
         println!("\n{}", outcome.verdict(check));
-        // The commands in the verdict refer to this file, and `tribunal watch` replays the run step by step.
+        // Save the scenario to a file, because the commands printed with the verdict refer to that file. `tribunal watch` replays
+        // the run step by step.
         let file = std::env::temp_dir().join("orders.toml");
         fs::write(&file, &scenario.text)?;
         println!("The scenario was saved to {}.\n", file.display());

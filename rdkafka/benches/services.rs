@@ -1,5 +1,5 @@
-//! Measures the overhead of a service. The benchmark compares 1,000 runs of 30 s in which a service writes 20 records per second
-//! with the same runs using a producer declared in the scenario.
+//! Measures the overhead of running a service in the simulation. The benchmark times 1,000 runs of 30 s in which a service writes
+//! 20 records per second. The baseline is the same workload from a producer that is declared in the scenario.
 //!
 //! `cargo bench -p tribunal-rdkafka --no-default-features --features simulation`
 

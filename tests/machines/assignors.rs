@@ -133,7 +133,8 @@ impl Vector {
         }
     }
 
-    /// Returns the smallest sum of squared loads that Kafka's assignment can reach once its withheld partitions are assigned.
+    /// Returns the smallest sum of squared per-member partition counts that Kafka's assignment can reach once its remaining
+    /// unassigned partitions are assigned.
     fn least_unevenness(&self) -> usize {
         let given: BTreeSet<NamedPartition> = self.kafka.values().flatten().cloned().collect();
         let withheld: Vec<NamedPartition> = self.wanted().difference(&given).cloned().collect();
@@ -173,7 +174,7 @@ fn assert_agrees(strategy: Assignor, count: usize) {
     }
 }
 
-/// Returns the number of vectors that match exactly and the number that cannot be compared.
+/// Returns the number of test vectors that match Kafka's assignment exactly and the number of test vectors that cannot be compared.
 fn compare_sticky(strategy: Assignor, count: usize) -> (usize, usize) {
     let vectors = vectors(strategy.word());
     assert_eq!(vectors.len(), count, "no line of the vectors is left out");
@@ -242,7 +243,8 @@ fn the_newest_generation_owns_and_what_two_claim_in_it_is_free() {
         joined("b", &["t"], &[("t", 0), ("t", 2)], 5),
         joined("c", &["t"], &[("t", 2), ("t", 3)], 5),
     ];
-    // Member a keeps partition 1, b keeps 0, and c keeps 3. Partition 2 is free and goes to the first member.
+    // Member `a` keeps partition 1, `b` keeps partition 0, and `c` keeps partition 3. Partition 2 has no owner and goes to the
+    // first member.
     assert_eq!(planned(Assignor::Sticky, &members, &[("t", 4)]), ["a: t-1 t-2", "b: t-0", "c: t-3"]);
     // Both members that claim partition 2 must revoke it first.
     assert_eq!(planned(Assignor::CooperativeSticky, &members, &[("t", 4)]), ["a: t-1", "b: t-0", "c: t-3"]);
@@ -258,8 +260,8 @@ fn what_changes_hands_is_withheld_until_it_was_given_back() {
 
 #[test]
 fn a_chain_of_members_evens_out_what_no_single_move_can() {
-    // Member a has three partitions and c has none, but c only subscribes to b's topic. So b passes one partition to c and receives
-    // one from a.
+    // Member `a` has three partitions and `c` has none, but `c` only subscribes to the topic that `b` consumes. Member `b`
+    // therefore passes one partition to `c` and receives one partition from `a`.
     let members = [
         joined("a", &["t"], &[("t", 0), ("t", 1), ("t", 2)], 1),
         joined("b", &["t", "u"], &[("u", 0), ("u", 1)], 1),
@@ -270,7 +272,8 @@ fn a_chain_of_members_evens_out_what_no_single_move_can() {
     assert_eq!(sizes, [2, 2, 1], "{plan:?}");
 }
 
-/// Finds the optimum by brute force, returning the smallest sum of squared loads and the fewest moves that achieve it.
+/// Finds the optimal assignment by brute force. Returns the smallest sum of squared per-member partition counts, and the fewest
+/// partition moves that achieve that sum.
 fn best(vector: &Vector, left: &[NamedPartition], plan: &mut Assignment) -> (usize, usize) {
     let Some((first, rest)) = left.split_first() else { return (unevenness(plan), vector.moved(plan)) };
     let takers = vector.members.iter().filter(|member| member.subscription.topics.contains(&first.topic));
@@ -331,8 +334,8 @@ proptest! {
         for strategy in [Assignor::Range, Assignor::RoundRobin, Assignor::Sticky] {
             vector.assert_whole(&vector.plan(strategy));
         }
-        // With cooperative-sticky, a partition that changes owner is unassigned for one round. Once it is revoked, the next
-        // assignment is complete.
+        // With cooperative-sticky, a partition that changes owner is unassigned for one rebalance. Once the old owner has revoked
+        // the partition, the next rebalance assigns every partition.
         let first = vector.plan(Assignor::CooperativeSticky);
         let mut given: Vec<&NamedPartition> = first.values().flatten().collect();
         let all = given.len();

@@ -34,7 +34,8 @@ fn start(cluster: &mut Cluster) {
     cluster.run(millis(500));
 }
 
-/// Creates a single-partition topic named `t1`, `t2` and so on. Each of its segments holds one batch from [`append`].
+/// Creates a single-partition topic whose name is `t` followed by `id`. Each of the topic's segments holds one batch from
+/// [`append`].
 fn topic(cluster: &mut Cluster, id: u32, config: &[(&str, &str)]) -> TopicPartition {
     let all = config.iter().chain(&[("segment.bytes", "1024")]);
     let config = all.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
@@ -95,7 +96,7 @@ fn the_dirtiest_log_is_cleaned_first() {
 #[test]
 fn a_cleaner_that_died_cleans_nothing_more() {
     for partial_map in [Switch::On, Switch::Off] {
-        let mut cluster = broker("log.cleaner.dedupe.buffer.size", "48"); // room for one key
+        let mut cluster = broker("log.cleaner.dedupe.buffer.size", "48"); // the deduplication buffer holds only one record key
         cluster.settings.variants.cleaner_partial_map = partial_map;
         start(&mut cluster);
         let one = topic(&mut cluster, 1, &COMPACTED);

@@ -44,7 +44,7 @@ fn cleaned(vector: &Value, how: Compression) -> Vec<Bytes> {
     batches.iter().zip(rules).filter_map(clean_one).collect()
 }
 
-/// Returns a compressed copy of the batch. With LogAppendTime, the producer's timestamps are lost, but consumers never see them
+/// Returns a compressed copy of the batch. With LogAppendTime, the copy loses the producer's timestamps, which consumers never see
 /// anyway.
 fn packed(batch: &Bytes, how: Compression) -> Bytes {
     let read = RecordBatch::decode(batch.clone()).expect("Kafka wrote it");

@@ -1,16 +1,17 @@
-//! Compares our configuration tables with the definitions in Apache Kafka 4.3.0. Every Kafka key must be accepted, and every
-//! modeled key must have Kafka's default and range. Each deliberate difference is listed here with its reason.
+//! Compares our configuration tables with the definitions in Apache Kafka 4.3.0. Every Kafka configuration key must be accepted,
+//! and every key that the simulator models must have Kafka's default and range. Each deliberate difference is listed in this file
+//! with its reason.
 
 use std::collections::BTreeMap;
 
 use tribunal::config::known;
 use tribunal::config::{BrokerConfig, ConsumerConfig, Lookup, Owner, ProducerConfig, Profile, SYNONYMS, TopicConfig};
 
-/// The modeled keys whose default differs from Kafka's, grouped by reason.
+/// The modeled configuration keys whose default differs from Kafka's, grouped by reason.
 const OTHER_DEFAULTS: &[(&str, Owner, &[&str])] =
     &[("null: the default of log.dir counts, which is this directory", Owner::Broker, &["log.dirs"])];
 
-/// The modeled numeric keys whose range differs from Kafka's, grouped by reason.
+/// The modeled numeric configuration keys whose range differs from Kafka's, grouped by reason.
 const OTHER_RANGES: &[(&str, Owner, &[&str])] = &[
     (
         "Kafka takes any number, and a time below zero means nothing",
@@ -88,7 +89,7 @@ const OTHER_RANGES: &[(&str, Owner, &[&str])] = &[
     ("the cleaner reads something, and its map has room for one key", Owner::Broker, &["log.cleaner.dedupe.buffer.size"]),
 ];
 
-/// Kafka's definition of a key.
+/// Kafka's definition of a configuration key.
 struct Definition {
     kind: &'static str,
     default: &'static str,
@@ -104,7 +105,7 @@ impl Definition {
         }
     }
 
-    /// Returns the minimum and maximum of an integer key, or `None` for other types.
+    /// Returns the minimum and maximum of an integer setting, or `None` for other types.
     fn bounds(&self) -> Option<(i64, i64)> {
         let (least, greatest) = match self.kind {
             "short" => (i64::from(i16::MIN), i64::from(i16::MAX)),
@@ -133,7 +134,7 @@ fn is_listed(list: &[(&str, Owner, &[&str])], owner: Owner, name: &str) -> bool 
     list.iter().any(|(_, whose, names)| *whose == owner && names.contains(&name))
 }
 
-/// Returns the value as our own type formats it, or `None` if that type cannot parse the value.
+/// Parses and reformats a value with the simulator's own configuration type. Returns `None` if that type cannot parse the value.
 fn as_written_here(owner: Owner, key: &str, value: &str) -> Option<String> {
     match owner {
         Owner::Broker => {

@@ -1,4 +1,4 @@
-//! Tests retention and compaction on a single log, including a crash after each individual effect of a cleaning.
+//! Tests retention and compaction on a single log, including a crash after each individual disk operation of a cleaner pass.
 
 #![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
 
@@ -46,7 +46,7 @@ fn append(log: &mut PartitionLog, records: &[(&str, Option<&str>)], cx: &mut Con
 
 type Folded = BTreeMap<Bytes, Bytes>;
 
-/// Returns the final state of a consumer that starts reading at `from`.
+/// Returns the key-value state that a consumer builds by reading the log from offset `from` to the end.
 fn fold(log: &PartitionLog, from: Offset, cx: &mut Context<'_>) -> Folded {
     let mut state = Folded::new();
     for bytes in log.read(from, END, u32::MAX, cx).expect("it is in the log") {

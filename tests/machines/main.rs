@@ -1,7 +1,7 @@
 //! Tests the state machines and their components directly, using recorded Apache Kafka responses, golden scripts and property
 //! tests.
 //!
-//! All of these tests share one binary, because cargo links each test binary separately and runs them sequentially.
+//! All of these tests share one binary, because cargo links each test binary separately and runs the binaries sequentially.
 
 mod assignors;
 mod authorizer;

@@ -1,5 +1,5 @@
-//! Compares the partitioner with Kafka's own client on 400 keys, checking the murmur2 hash and the partition
-//! (tests/data/kafka-vectors).
+//! Compares our partitioner with the partitioner of Kafka's own client. For 400 record keys in tests/data/kafka-vectors, the
+//! murmur2 hash and the chosen partition must match.
 
 use proptest::prelude::*;
 use serde_json::Value;

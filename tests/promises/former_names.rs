@@ -1,4 +1,4 @@
-//! Names that were replaced by standard ones keep working, and mean the same as their replacements.
+//! Tests that the old names of renamed items still work and have the same meaning as their replacements.
 
 use tribunal::choice::Luck;
 use tribunal::{Event, Mistake, OwnCheck, RunState, Scenario, Status, Trial};

@@ -1,4 +1,4 @@
-//! Runs `program.rs`, a program of the first release. It is never edited, and so uses paths that are deprecated by now.
+//! Runs `program.rs`, which was written for the first release. That file is never edited, so it uses paths that are now deprecated.
 #![allow(deprecated, reason = "old paths keep working, and this is the program that uses them")]
 
 mod former_names;

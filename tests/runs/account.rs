@@ -122,7 +122,7 @@ fn a_hint_is_what_kept_the_record_when_it_was_tried() {
 
 #[test]
 fn a_setting_in_force_is_not_recommended() {
-    // Disk failures destroy both replicas, so no setting that guards leader elections can help.
+    // Disk failures destroy both replicas, so no leader election setting can prevent the data loss.
     let scenario = orders(
         2,
         2,
@@ -201,7 +201,8 @@ fn clients_that_are_cut_off_from_the_start_have_waited_since_then() {
     assert!(writes.contains("nothing sent for 15."), "{writes}");
 }
 
-/// A broker with two disks loses the disk that holds the leader of orders-1. The producer as a whole never stalls.
+/// A broker with two disks loses the disk that holds its replica of orders-1. Writes to orders-1 stall, but the producer keeps
+/// writing to the other partition.
 #[test]
 fn a_single_partition_without_writes_is_named() {
     let text = told(
@@ -213,7 +214,8 @@ fn a_single_partition_without_writes_is_named() {
     assert!(text.contains("orders-1: no write acknowledged for 30."), "{text}");
 }
 
-/// The first attempt times out and its connection is closed, but TCP keeps retransmitting the request until it arrives.
+/// The first send attempt times out and the producer closes the connection, but TCP keeps retransmitting the request until it
+/// arrives.
 #[test]
 fn a_write_that_arrives_after_it_was_given_up_is_told() {
     let scenario = story("p5-old-price");

@@ -104,7 +104,8 @@ fn a_topic_that_is_made_again_gets_what_was_sent_meanwhile() {
         assert_eq!((lived.failed, lived.unknown), (0, 0), "{run}");
         let [first, again] = first_reads(lived, 3)[..] else { panic!("{run}: two topics are read") };
         assert_eq!((first, again), (0, 0), "{run}: a reader of the consumer protocol begins each topic at its start");
-        // A classic consumer commits the old topic's offset for the new topic, and then starts at the new topic's end.
+        // A classic consumer commits its offset from the deleted topic to the recreated topic, and then starts reading at the end
+        // of the recreated topic.
         let [first, again] = first_reads(lived, 2)[..] else { panic!("{run}: two topics are read") };
         assert!(first == 0 && again <= 24, "{run}: a classic reader begins at {first} and {again}");
     });
@@ -167,8 +168,8 @@ fn a_broker_that_cannot_register_for_a_minute_ends_itself() {
 
 #[test]
 fn a_follower_that_was_refused_and_must_truncate_rests_twice() {
-    // Kafka loses 575 to 918 of the 1,000 records, which is everything written between the two leader changes except the first
-    // records.
+    // Apache Kafka loses 575 to 918 of the 1,000 records. Apart from the earliest records, everything written between the two
+    // leader changes is lost.
     let lived = lived("follower-rests-twice", 6, &[]);
     let cut = lived.events.iter().filter_map(|event| match &event.fact {
         Fact::Log(LogFact::LogTruncated { from, to, .. }) => Some(from.0 - to.0),
@@ -197,7 +198,8 @@ fn members_of_the_consumer_protocol_that_join_together_wait_for_two_heartbeats()
     });
 }
 
-/// Returns the lengths of the second and third streaks of keyless records that went to the same partition.
+/// Returns the lengths of the second and third streaks, where a streak is a sequence of consecutive keyless records sent to the
+/// same partition.
 fn runs_of_keyless_records(linger: &str) -> Vec<usize> {
     let lived = lived("keyless", 1, &[("producer.p1.linger.ms", linger)]);
     let sends = clients(&lived.events).filter_map(|(_, fact)| match fact {
@@ -206,14 +208,15 @@ fn runs_of_keyless_records(linger: &str) -> Vec<usize> {
     });
     let partitions: Vec<_> = sends.collect();
     let runs: Vec<usize> = partitions.chunk_by(|one, next| one == next).map(<[_]>::len).collect();
-    // Skip the first streak, which starts with an empty producer. In later streaks, the linger time may expire while a batch is
-    // open.
+    // Skip the first streak of records, because the producer's buffer is still empty at that point. In later streaks, the linger
+    // time may expire while a batch is open.
     runs.get(1..3).unwrap_or_default().to_vec()
 }
 
 #[test]
 fn keyless_records_leave_a_partition_after_a_batch_size() {
-    // The partitioner may pick the same partition again, which doubles the streak's length.
+    // The partitioner may pick the same partition twice in a row, which doubles the number of consecutive records sent to that
+    // partition.
     for (linger, measured) in [("0", 97..=135), ("50", 147..=153), ("1000", 286..=294)] {
         let runs = runs_of_keyless_records(linger);
         let is_as_measured = |run: &usize| measured.contains(run) || measured.contains(&(run / 2));
@@ -248,8 +251,8 @@ fn a_broker_whose_disk_stands_still_stays_registered() {
     });
 }
 
-/// Until it reconnects, the old leader acknowledges acks=1 writes that its successor lacks. This took 341 ms with Apache Kafka on a
-/// busy machine.
+/// Until the old leader reconnects, it acknowledges acks=1 writes that the new leader lacks. With Apache Kafka on a busy machine,
+/// this window lasted 341 ms.
 #[test]
 fn a_leader_that_stood_still_leads_until_it_has_another_connection_to_the_controller() {
     let text = "name = \"thawed\"\nduration = \"30s\"\nprofile = \"kafka\"\nedition = 2\n[cluster]\nbrokers = 3\n\

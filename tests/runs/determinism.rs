@@ -1,5 +1,6 @@
-//! Tests that a seed always produces the same run: when repeated, on every host, and in a fork and its saved file. The binary's
-//! tests and CI compare separate processes and debug against release builds.
+//! Tests that a seed always produces the same run. The run must be identical when it is repeated, when it uses another simulator
+//! backend, and when a fork is replayed from its saved file. The binary's tests and CI also compare runs across processes and
+//! between debug and release builds.
 
 use tribunal::event::Event;
 use tribunal::ids::Step;
@@ -12,7 +13,7 @@ fn hash(scenario: &Scenario, host: HostKind, seed: u64) -> u64 {
 }
 
 /// Returns every eighth scenario. `.ci/run` checks all scenarios with more seeds in a release build, both against `hashes.tsv` and
-/// across hosts.
+/// across simulator backends.
 fn scenarios() -> impl Iterator<Item = Scenario> {
     let each = stories().step_by(8);
     each.map(|(name, text)| Scenario::read(text, name).expect("embedded scenarios are well formed"))
@@ -39,7 +40,7 @@ fn every_host_gives_the_same_run() {
     }
 }
 
-/// A hash of a run's events, excluding the first event, which contains the scenario's text.
+/// A hash of a run's events. The first event is excluded because it contains the scenario's text.
 #[derive(Default)]
 struct Story(xxhash_rust::xxh64::Xxh64, Vec<u8>);
 

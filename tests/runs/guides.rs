@@ -9,8 +9,8 @@ use tribunal::scenario::{LESSONS, Scenario, stories};
 /// The seeds to try in addition to the scenario's own seed.
 const SEEDS: [u64; 2] = [101, 102];
 
-/// Returns the runs whose answers are compared, covering other seeds, the scenario's alternatives, and the settings that its guide
-/// suggests.
+/// Returns the runs that are used to compare the answers to a lesson's questions. The runs cover other seeds, the scenario's
+/// alternative configurations, and the settings that the lesson's guide suggests.
 fn runs(scenario: &Scenario) -> Vec<(Scenario, u64)> {
     let rules = scenario.rules.iter().map(|rule| &rule.set);
     let proposed = scenario.guide.iter().filter_map(|moment| Some(&moment.question.as_ref()?.settings_to_try));
@@ -20,7 +20,7 @@ fn runs(scenario: &Scenario) -> Vec<(Scenario, u64)> {
         let changed = scenario.with_settings(settings).unwrap_or_else(|mistake| panic!("{mistake}"));
         (changed, scenario.seed)
     });
-    // Without randomness, the seed only affects the generated keys.
+    // Without randomness, the seed only affects the generated record keys.
     let seeds = SEEDS.into_iter().take(if scenario.luck == Luck::None { 1 } else { SEEDS.len() });
     let seeds = [scenario.seed].into_iter().chain(seeds);
     seeds.map(|seed| (scenario.clone(), seed)).chain(changed).collect()
@@ -31,7 +31,7 @@ fn guide(scenario: &Scenario, seed: u64) -> Guide {
     Guide::of(scenario, outcome.events(), &outcome.checks)
 }
 
-/// Returns the problems with a scenario's questions.
+/// Returns a description of each problem found in a lesson's questions.
 fn mistakes(scenario: &Scenario) -> Vec<String> {
     let asked = scenario.guide.iter().filter(|moment| moment.question.is_some()).count();
     let mut answers: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();

@@ -1,5 +1,5 @@
-//! Tests that clients see no errors in fault-free runs, and that transactions continue after a log directory is lost. The abort
-//! immediately after a commit was also tested on Apache Kafka 4.3.0, where it succeeded in 150 of 150 attempts.
+//! Tests that clients see no errors in fault-free runs, and that transactions continue after a log directory is lost. Aborting a
+//! transaction immediately after a commit was also tested on Apache Kafka 4.3.0, where the abort succeeded in 150 of 150 attempts.
 
 use std::collections::BTreeSet;
 use tribunal::check::Status;
@@ -26,13 +26,14 @@ fn assert_healthy(scenario: &Scenario, seed: u64) {
 }
 
 /// A partition's first batch is rejected while the previous transaction is still completing. The later batches are already in
-/// flight and must not overtake it.
+/// flight and must not overtake the rejected batch.
 #[test]
 fn a_transaction_that_follows_at_once_is_written_in_order() {
     (1..=4).for_each(|seed| assert_healthy(&scenario("transactions-at-once"), seed));
 }
 
-/// The producer already uses the epoch from the state change that is still being written, so it must retry instead of being fenced.
+/// The producer already uses its new epoch while the coordinator is still writing that epoch to the transaction log. The producer
+/// must therefore retry instead of being fenced.
 #[test]
 fn an_abort_right_after_a_commit_succeeds() {
     let scenario = scenario("abort-at-once");
@@ -70,7 +71,7 @@ fn a_transactional_id_goes_on_after_a_lost_log_directory() {
     }
 }
 
-/// As in Kafka, the cleaner keeps a marker until its transaction's records are gone, plus `delete.retention.ms`.
+/// As in Kafka, the cleaner keeps a transaction marker for `delete.retention.ms` after the transaction's records have been removed.
 #[test]
 fn markers_go_after_their_transactions() {
     for seed in 1..=3 {

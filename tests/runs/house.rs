@@ -18,7 +18,8 @@ const GENERATED: &str = "../src/wire/messages.rs";
 /// The layer of each module. A module may import only from lower layers. Cargo enforces this rule between crates, and this test
 /// enforces it within each crate.
 const LAYERS: &[(&str, u32)] = &[
-    // Legacy paths that `sim` still exports. No other module uses them, and their targets are not checked.
+    // The `compat` module holds legacy paths that `sim` still exports. No other module uses those paths, and the modules that they
+    // point to are not checked.
     ("compat", 0),
     ("ids", 0),
     ("sorted", 0),
@@ -57,8 +58,8 @@ const LAYERS: &[(&str, u32)] = &[
     ("testing", 120),
 ];
 
-/// The modules that may import each other. Configurations, records and messages use types from `event`, and events contain them in
-/// turn.
+/// The pairs of modules that may import each other. Configurations, records and messages use types from `event`, while events in
+/// turn contain configurations, records and messages.
 const EXCEPTIONS: &[(&str, &str)] = &[("config", "event"), ("record", "event"), ("protocol", "event")];
 
 /// The file with deprecated re-exports of modules that have moved to higher layers.

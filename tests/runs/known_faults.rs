@@ -1,11 +1,11 @@
-//! Tests that a run that hits a known Apache Kafka bug reports the bug and does not fail because of it.
+//! Tests that when a run hits a known Apache Kafka bug, the bug is reported but does not make the run fail.
 #![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
 
 use tribunal::check::{KafkaFault, Status};
 use tribunal::scenario::{Scenario, embedded};
 use tribunal::trial::Trial;
 
-/// Returns an embedded scenario without its expectations, as if a user had written it.
+/// Returns an embedded scenario with its expected results removed, like a scenario that a user would write.
 fn unexpecting(story: &str) -> Scenario {
     let (name, text) = embedded(story).unwrap_or_else(|| panic!("{story} is built in"));
     let lines = text.lines().filter(|line| !line.starts_with("expect"));

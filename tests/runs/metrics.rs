@@ -58,7 +58,8 @@ fn the_file_has_a_row_for_each_sample() {
     );
 }
 
-/// A transaction stays open from 3 s onward. Records after its start do not count toward a `read_committed` consumer's lag.
+/// A transaction stays open from 3 s onward. Records written after the transaction began do not count toward a `read_committed`
+/// consumer's lag.
 #[test]
 fn the_lag_of_a_committed_reader_ends_at_the_last_stable_offset() {
     let text = r#"

@@ -1,4 +1,5 @@
-//! Tests that every museum exhibit produces its documented result and that its alternatives behave as expected.
+//! Tests that every museum exhibit produces its documented result and that each exhibit's alternative configurations behave as
+//! expected.
 
 use tribunal::choice::Luck;
 use tribunal::event::{ClientFact, Event, Fact};
@@ -20,7 +21,8 @@ fn violated(outcome: &Outcome) -> Vec<String> {
     violated.map(|check| format!("{}: {}", check.name, check.detail)).collect()
 }
 
-/// `.ci/run` repeats this test with 50 seeds and random latencies, because a fix must work for more than the exhibit's own timing.
+/// `.ci/run` repeats this test with 50 seeds and random latencies, because a fix must also work when the timing differs from the
+/// exhibit's.
 #[test]
 fn every_exhibit_shows_what_it_says_and_its_rules_hold_on_its_own_seed() {
     for (name, scenario) in exhibits() {
@@ -42,7 +44,8 @@ fn p4() -> Scenario {
     exhibits().into_iter().find_map(|(name, scenario)| (name == "p4-slow-broker").then_some(scenario)).expect("p4 is an exhibit")
 }
 
-/// The expected count in exhibit p4 does not identify which partition received the most records.
+/// Exhibit p4 only checks how many records the busiest partition received, so this test verifies that the busiest partition is on
+/// the slow broker.
 #[test]
 fn the_busiest_partition_of_p4_is_that_of_the_slow_broker() {
     let scenario = p4();
@@ -63,7 +66,8 @@ fn a_long_queue_does_not_keep_records_from_the_slow_broker_of_p4() {
     assert!(counts.busiest_partition_sends * 10 > counts.sends * 8, "{} of {}", counts.busiest_partition_sends, counts.sends);
 }
 
-/// A hanging transaction ends together with the producer's next transaction, regardless of the application's original decision.
+/// A hanging transaction is committed or aborted together with the producer's next transaction, regardless of the outcome that the
+/// application originally chose.
 #[test]
 fn the_next_transaction_commits_the_late_order_of_t1() {
     let (_, text) = MUSEUM.iter().find(|(name, _)| *name == "t1-hanging-transaction").expect("t1 is an exhibit");
@@ -80,7 +84,8 @@ fn the_next_transaction_commits_the_late_order_of_t1() {
     assert!(wrong.iter().any(|wrong| wrong.contains(is_committed)), "{wrong:#?}");
 }
 
-/// An exhibit about a protocol rule or a configuration must fail as written and pass with at least one of its alternatives.
+/// An exhibit about a protocol rule or a setting must fail as written, and must pass with at least one of its alternative
+/// configurations.
 #[test]
 fn every_exhibit_is_what_its_kind_says_and_can_be_understood() {
     for (name, scenario) in exhibits() {

@@ -13,7 +13,8 @@ use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant};
 use tribunal::trial::Trial;
 
-/// The fault time, which falls between two of the ISR checks that run every 15 s.
+/// The time at which each fault is injected. The leaders check their ISRs every 15 s, and this time falls between two of those
+/// checks.
 const STRIKES: &str = "38s";
 
 fn run(text: &str, seed: u64) -> Vec<Event> {
@@ -22,9 +23,9 @@ fn run(text: &str, seed: u64) -> Vec<Event> {
     outcome.trace.expect("it was kept").events
 }
 
-/// Runs the scenario with the given faults, the longest of which lasts `seconds`. In a fault, `K` stands for the active
-/// controller's machine, and `A` and `B` for the other machines. If `is_combined` is true, each broker is also a controller, so a
-/// network partition affects both roles.
+/// Runs the scenario with the given faults, where `seconds` is the duration of the longest fault. In a fault's text, `K` stands for
+/// the active controller's machine, and `A` and `B` stand for the other machines. If `is_combined` is true, each broker is also a
+/// controller, so a network partition affects both roles.
 fn with_faults(faults: &[&str], seconds: u64, is_combined: bool, seed: u64) -> Vec<Event> {
     let path = format!("{}/as-kafka/network.toml", env!("CARGO_MANIFEST_DIR"));
     let combined = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}"));
@@ -41,7 +42,8 @@ fn with_faults(faults: &[&str], seconds: u64, is_combined: bool, seed: u64) -> V
     };
     let faults: String = faults.iter().map(|fault| format!("\n[[faults]]\nat = \"{STRIKES}\"\n{}\n", named(fault))).collect();
     let text = if is_combined { combined } else { combined.replace("combined = true\n", "") };
-    // A network partition stops writes for up to twice its duration, but for at most 30 s after it heals.
+    // A network partition stops writes for up to twice as long as the partition lasts, but writes resume at most 30 s after the
+    // network heals.
     let end = 38 + seconds + seconds.min(30) + 10;
     let text = text.replace("\"150s\"", &format!("\"{end}s\"")).replace("\"140s\"", &format!("\"{}s\"", end - 1));
     run(&format!("{text}{faults}"), seed)
@@ -156,7 +158,8 @@ fn a_dark_machine_costs_a_session_where_it_followed_and_a_request_time_out_where
     assert!((6_000..=10_800).contains(&least), "{least} ms where it followed");
 }
 
-/// The client times out after `socket.connection.setup.timeout.ms`. Another client tries a different broker first.
+/// A client that first contacts the powered-off broker times out after `socket.connection.setup.timeout.ms`. With some seeds, the
+/// client contacts a different broker first.
 #[test]
 fn a_client_gives_up_connecting_to_a_silent_machine_after_ten_seconds() {
     let path = format!("{}/as-kafka/silent-machine.toml", env!("CARGO_MANIFEST_DIR"));
@@ -174,7 +177,7 @@ fn a_client_gives_up_connecting_to_a_silent_machine_after_ten_seconds() {
     assert!(waited.iter().all(|waited| (Duration::from_secs(8)..=Duration::from_secs(12)).contains(waited)), "{waited:?}");
 }
 
-/// Counts the writes acknowledged between 38 s and 44 s in the partitions that depend least on the other two machines.
+/// Counts the writes that are acknowledged between 39 s and 43.9 s, while the faults are active.
 fn written_meanwhile(faults: &[&str]) -> usize {
     let events = with_faults(faults, 6, false, 1);
     let during = Instant(39_000_000)..Instant(43_900_000);

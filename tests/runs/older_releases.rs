@@ -1,5 +1,5 @@
-//! Tests how older Kafka releases differ. Each test runs the same cluster twice with `[cluster] kafka = "…"`, using the last
-//! release with the old behavior and the first release with the new behavior.
+//! Tests how older Kafka releases behave differently. Each test runs the same cluster twice, setting `[cluster] kafka = "…"` first
+//! to the last release with the old behavior and then to the first release with the new behavior.
 #![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
 
 use tribunal::error::ErrorCode;
@@ -105,14 +105,14 @@ fn keyless_records_leave_a_partition_with_each_batch_before_3_3() {
         let sends: Vec<_> = sends.collect();
         sends.chunk_by(|one, next| one == next).count()
     };
-    // A 50 ms batch holds five records, whereas a 16,384-byte batch holds more than 100.
+    // A batch that lingers for 50 ms holds five records, whereas a full 16,384-byte batch holds more than 100 records.
     let (per_batch, per_bytes) = (changes("3.2"), changes("3.3"));
     assert!(per_batch > 200 && per_bytes < 30, "{per_batch} and {per_bytes} changes of the partition in 2,500 records");
 }
 
 #[test]
 fn a_reassignment_ends_without_the_replicas_that_stay_before_3_8() {
-    // Broker b2 remains a replica but is down. Only the newer releases wait for it.
+    // Broker b2 remains a replica but is down. Only Kafka 3.8 and later wait for b2 before completing the reassignment.
     let parts = "[[topics]]\nname = \"orders\"\nassignment = [[1, 2, 3]]\n\n[[faults]]\nat = \"3s\"\ncrash = \"b2\"\n\n\
                  [[admin]]\nat = \"20s\"\ndo = \"reassign orders-0 to 1,2\"\n";
     let is_over = |fact: &Fact| match fact {

@@ -11,7 +11,7 @@ fn scenario() -> Scenario {
         .expect("a good scenario")
 }
 
-/// A check that compares each high watermark advance with the state before and after it.
+/// A check that compares each high watermark change with the cluster state before and after the change.
 #[derive(Default)]
 struct Watermarks {
     cases: u64,
@@ -70,7 +70,7 @@ fn an_own_check_runs_over_many_seeds_and_one_that_tested_nothing_fails() {
     let batch = Trial::of(&scenario()).with_check(limited).run_seeds(0..6);
     assert_eq!((batch.failed, batch.distinct().len()), (6, 1));
 
-    /// A check that counts reads, which never happen in this scenario.
+    /// A check that counts reads. This scenario has no reads, so the count stays at zero.
     #[derive(Default)]
     struct Reads(u64);
 

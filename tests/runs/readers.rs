@@ -1,14 +1,14 @@
-//! Tests that the `readers` chaos scenario detects a disabled protocol rule for every style of consumer.
+//! Tests that the `readers` chaos scenario detects a disabled protocol rule for every kind of consumer.
 //!
-//! Each run includes only one style of consumer, which proves that those consumers are the ones that expose the problem.
+//! Each run includes only one kind of consumer, which proves that this kind of consumer exposes the problem on its own.
 
 use tribunal::check::Status;
 use tribunal::scenario::{Scenario, embedded};
 use tribunal::time::Duration;
 use tribunal::trial::Trial;
 
-/// Each entry holds text that identifies one consumer style in the scenario file, the old protocol rule, and the check that must
-/// fail.
+/// Each entry holds the text that identifies one kind of consumer in the scenario file, the old protocol rule to enable, and the
+/// check that must fail.
 const BROKEN: &[(&str, (&str, &str), &str)] = &[
     ("cooperative-sticky", ("commit-fencing", "off"), "no-stale-commit"),
     ("commit = \"each\"", ("commit-fencing", "off"), "no-stale-commit"),

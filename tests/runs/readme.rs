@@ -1,4 +1,4 @@
-//! The test that the README shows. The tests of the book compare the two.
+//! The example test shown in the README. The book's tests verify that the README matches this file.
 
 #[test]
 fn a_power_failure_loses_no_acknowledged_record() -> Result<(), tribunal::ScenarioError> {

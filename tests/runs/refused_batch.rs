@@ -12,8 +12,8 @@ const TOO_LARGE: &str = "name = \"refused-batch\"\nstory = \"A record is too lar
      [[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = { \"transactional.id\" = \"shop\", \"linger.ms\" = 0 }\n\
      do = [{ at = \"5s\", call = \"init\" }, { at = \"8s\", call = \"begin\" }, { at = \"12s\", call = \"abort\" }]\n";
 
-/// The later batch takes over the rejected batch's sequence number. Otherwise it would be rejected until `delivery.timeout.ms`
-/// expired, and the abort would have to wait for it.
+/// The later batch takes over the rejected batch's sequence number. Otherwise the broker would keep rejecting the later batch until
+/// `delivery.timeout.ms` expired, and the abort would have to wait that long.
 #[test]
 fn does_not_hold_up_the_abort() {
     let large = "x".repeat(400);

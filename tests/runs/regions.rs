@@ -1,4 +1,4 @@
-//! Tests regions and the link to another cluster, including their effects, their faults, and the parser's error messages.
+//! Tests multi-region clusters and links between clusters, including their behavior, their faults, and the parser's error messages.
 
 use tribunal::event::{Fact, FaultFact, WorldFact};
 use tribunal::ids::{BrokerId, ProcessId};

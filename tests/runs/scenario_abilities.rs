@@ -242,7 +242,7 @@ fn a_cluster_with_a_paused_client_need_not_converge() {
     assert_eq!(converges.status, tribunal::Status::Ok, "{}", converges.detail);
 }
 
-/// Each seed deterministically picks values for the varying settings, without overriding the user's own settings.
+/// Each seed deterministically picks a value for each `[[vary]]` setting, without overriding the user's own settings.
 #[test]
 fn settings_that_vary_are_drawn_from_the_seed() {
     let text = "name = \"vary\"\nduration = \"4s\"\nedition = 2\n[cluster]\nbrokers = 1\n[[topics]]\nname = \"orders\"\n[[producers]]\n\
@@ -255,7 +255,7 @@ fn settings_that_vary_are_drawn_from_the_seed() {
     let drawn: std::collections::BTreeSet<_> = (0..40).map(acks).collect();
     assert_eq!(drawn.len(), 3, "{drawn:?}");
     assert!((0..40).all(|seed| acks(seed) == acks(seed)));
-    // With acks=0 or acks=1, an explicit idempotence setting is dropped.
+    // With acks=0 or acks=1, the `[[vary]]` entry for `enable.idempotence` is skipped.
     assert!((0..40).all(|seed| (scenario.draws(seed).len() == 2) == (acks(seed) == Some(Acks::All))));
     let set = scenario.with_settings(&[("producer.p1.acks".into(), "1".into())]).expect("it is a setting");
     assert!((0..40).all(|seed| acks_of(&set, seed) == Some(Acks::Leader)));

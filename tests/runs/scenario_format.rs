@@ -49,7 +49,8 @@ fn the_examples_show_every_key_of_the_format() {
     }
 }
 
-/// Collects the format's own keys. Kafka's keys are excluded, because they all appear under `config`.
+/// Collects the keys that the scenario format itself defines. Kafka's configuration keys are excluded, because they all appear
+/// under `config`.
 fn keys_of(schema: &Value, keys: &mut Vec<String>) {
     if let Some(properties) = schema.get("properties").and_then(Value::as_object) {
         for (name, below) in properties {
@@ -127,7 +128,8 @@ fn message(key: &str, value: &str) -> Result<Scenario, String> {
     set.map_err(|mistake| format!("{} ({})", mistake.message, mistake.help.unwrap_or_default()))
 }
 
-/// A valid value or the expected error for each consumer key. The test fails if a new key is not added here.
+/// For each key of a `[[consumers]]` table, a valid override value or the expected error. The test fails if a new key is not added
+/// to this list.
 const OWN_KEYS: &[(&str, Result<&str, &str>)] = &[
     ("id", Err("`id` cannot be changed by a setting")),
     ("count", Err("`count` cannot be changed by a setting")),

@@ -7,7 +7,7 @@ fn hold(scenario: &Scenario) -> Outcome {
     Trial::of(scenario).keep_trace(false).run(scenario.seed)
 }
 
-/// `.ci/run` also runs each scenario with each of its alternatives.
+/// `.ci/run` also runs each scenario with each of its alternative configurations (`[[rules]]`).
 #[test]
 fn every_scenario_does_what_it_expects_and_none_of_its_faults_is_idle() {
     for (name, text) in stories().chain(FOUND.iter().copied()) {
@@ -29,7 +29,7 @@ fn a_use_case_misses_its_expectation_without_its_mechanism() {
         let scenario = Scenario::read(text, name).expect("embedded scenarios are well formed");
         for rule in &scenario.rules {
             let mut without = scenario.with_settings(&rule.set).expect("its own rules are well formed");
-            without.settings.clear(); // apply the file's own expectation instead of the alternative's
+            without.settings.clear(); // use the scenario's expected result, not the one from its `[[rules]]` entry
             let outcome = hold(&without);
             assert_eq!(outcome.met, Some(false), "{name} under {}: {:?}", rule.name, outcome.miscounts);
             switched_off += 1;

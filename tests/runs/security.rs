@@ -8,7 +8,7 @@ use tribunal::scenario::Scenario;
 use tribunal::trace::cause;
 use tribunal::trial::{Outcome, Trial};
 
-/// A scenario in which `shop` sends ten orders between 2 s and 7 s, and `packer` consumes them.
+/// A scenario in which the user `shop` sends ten orders between 2 s and 7 s, and the user `packer` consumes them.
 const SHOP: &str = r#"
 name = "shop"
 duration = "11s"

@@ -24,7 +24,7 @@ use tribunal::time::Instant;
 const START: u64 = 5_000;
 /// The interval between commands, in milliseconds.
 const STEP: u64 = 250;
-/// The interval after a broker is killed, in milliseconds. The broker's session expires after 9 s.
+/// The delay before the next command after a broker is killed, in milliseconds. The broker's session expires after 9 s.
 const FAIL_OVER: u64 = 15_000;
 
 /// A line of a script.
@@ -39,8 +39,8 @@ impl Line {
         self.command.get(index).unwrap_or_else(|| panic!("`{}` is too short", self.command.join(" ")))
     }
 
-    /// Returns the producer that makes the call. An admin client terminates a transaction in the same way as a newer producer
-    /// instance.
+    /// Returns the producer that makes the call. An admin client's `terminate` call is modeled as a new producer instance, because
+    /// both end the open transaction in the same way.
     fn producer(&self) -> Option<String> {
         match (self.word(0), self.command.get(1).map(String::as_str)) {
             ("terminate", _) => Some(format!("admin-{}", self.at)),
@@ -245,7 +245,7 @@ fn leader(session: &Session, partition: TopicPartition) -> (ProcessId, &Partitio
     copies.max_by_key(|(_, replica)| replica.epoch()).expect("the partition has a leader")
 }
 
-/// Runs a script and returns it with the simulator's responses, one per line.
+/// Runs a script and returns its commands together with the simulator's responses, one per line.
 fn run(name: &str, script: &str, seed: u64) -> String {
     let lines = lines(script);
     let scenario = scenario(name, script, &lines);
@@ -305,8 +305,8 @@ fn run(name: &str, script: &str, seed: u64) -> String {
     text
 }
 
-/// Returns the recorded responses, one per line. Kafka's client wraps a previously reported error in a `KafkaException`, which is
-/// unwrapped here.
+/// Returns the recorded responses, one per line. Kafka's client wraps a previously reported error in a `KafkaException`, and this
+/// function extracts the original error.
 fn recorded(script: &str) -> String {
     let mut text = String::new();
     for Line { command, answer, .. } in lines(script) {
@@ -348,7 +348,7 @@ as_recorded! {
 }
 
 /// Mirrors `partition-taken-by-rebalance.script`, except that the simulated applications make their own calls. Kafka's client
-/// reports the rejection as a `CommitFailedException`.
+/// reports the rejected offset commit as a `CommitFailedException`.
 #[test]
 fn commit_after_a_rebalance() {
     let path = format!("{}/as-kafka/commit-after-rebalance.toml", env!("CARGO_MANIFEST_DIR"));
@@ -357,7 +357,7 @@ fn commit_after_a_rebalance() {
         let (mut told, mut session) = (Told::default(), Session::new(&scenario, &RunOptions::of(seed)));
         session.run_to_end(&mut |event, _| told.observe(event));
         let answers = |name: &str| told.answers.get(name).expect("it made calls").join(" ");
-        // The five results belong to init, begin, send, send offsets, and the end of the transaction.
+        // The five results are for these calls, in order: initialize, begin, send, send offsets, and end the transaction.
         assert_eq!(answers("c1"), "ok ok ok UNKNOWN_MEMBER_ID ok", "seed {seed}");
         assert_eq!(answers("c2"), "ok ok ok ok ok", "seed {seed}");
         let invoices = told.partition("invoices", 0);

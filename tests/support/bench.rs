@@ -1,4 +1,5 @@
-//! A test harness with a disk, a clock and an outbox, for calling one component of a state machine.
+//! A test harness for calling one component of a state machine. The harness provides a disk, a clock and a buffer for the
+//! component's output.
 
 use tribunal::choice::{Choices, Luck};
 use tribunal::context::{Context, Moment, Outbox};
@@ -38,7 +39,7 @@ impl Bench {
         act(&mut Context::new(moment, &mut self.disk, &mut self.choices, &mut self.out))
     }
 
-    /// Runs `act`, but kills the process after `effects` effects and discards its events.
+    /// Runs `act`, but kills the process after the number of side effects given by `effects`, and discards the emitted events.
     pub fn killed_turn<T>(&mut self, effects: u32, act: impl FnOnce(&mut Context<'_>) -> T) {
         self.out = Outbox { last_effect: Some(effects), ..Outbox::default() };
         self.turn(act);

@@ -16,7 +16,8 @@ use tribunal::time::{Duration, Instant};
 
 use super::Server;
 
-/// The client that the test acts as. The test also acts as any other process that is not a server in the cluster.
+/// The process ID that the test uses when it acts as a client. The test also stands in for every other process that is not a server
+/// in the cluster.
 pub const CLIENT: ProcessId = ProcessId::Client(1);
 
 /// The servers' configuration.
@@ -32,8 +33,8 @@ pub struct Settings {
 
 /// A state machine that a test cluster can start.
 pub trait Member: Machine {
-    /// The kind of connection that is reset immediately when such a process crashes. With `None`, peers only notice the crash on
-    /// their next send.
+    /// The kind of connection that is reset immediately when a process of this type crashes. With `None`, peers only notice the
+    /// crash on their next send.
     const RESET: Option<Purpose> = None;
 
     fn build(process: ProcessId, settings: &Settings) -> Self;
@@ -66,7 +67,7 @@ pub struct Cluster<M = Node> {
     pub now: Instant,
     pub settings: Settings,
     pub events: Vec<Event>,
-    /// The responses to the processes that the test acts as, with their time, sender and recipient.
+    /// The responses addressed to processes that the test stands in for, each with its time, sender and recipient.
     pub answers: Vec<Answer>,
     /// The reasons why servers halted, collected only if the test expects halts.
     pub halts: Option<Vec<(ProcessId, String)>>,
@@ -93,8 +94,8 @@ struct Seat<M> {
     server: Server<M>,
     is_up: bool,
     deaths: u32,
-    /// The true time at which the server's clock read zero. The value is negative if the clock was advanced past the cluster's
-    /// time.
+    /// The simulated time at which the server's own clock read zero. The value is negative if the server's clock was advanced past
+    /// the cluster's time.
     began: i64,
 }
 
@@ -184,7 +185,8 @@ impl<M: Member> Cluster<M> {
         self.in_flight.retain(|letter| letter.to != process);
     }
 
-    /// Suppresses all of a server's effects after the next `effects`, until the server is restarted.
+    /// Lets a server perform the number of side effects given by `effects`, and then suppresses all further side effects until the
+    /// server is restarted.
     pub fn kill_after(&mut self, process: ProcessId, effects: u32) {
         self.servers.get_mut(&process).expect("it was started once").server.kill_after(Some(effects));
     }
@@ -211,7 +213,7 @@ impl<M: Member> Cluster<M> {
         &mut self.servers.get_mut(&process).expect("it was started once").server.disk
     }
 
-    /// Delivers a scenario input to a server.
+    /// Delivers an input to a server, as a scenario would.
     pub fn order(&mut self, process: ProcessId, input: Input) {
         self.step(process, input);
     }
@@ -240,7 +242,7 @@ impl<M: Member> Cluster<M> {
         self.ask_as(CLIENT, server, request.into())
     }
 
-    /// Sends a request from a process that the test acts as.
+    /// Sends a request on behalf of a process that the test stands in for.
     pub fn ask_as(&mut self, from: ProcessId, server: ProcessId, request: Request) -> CorrelationId {
         self.next_correlation += 1;
         let correlation = CorrelationId(self.next_correlation);
@@ -292,7 +294,7 @@ impl<M: Member> Cluster<M> {
         }
     }
 
-    /// Advances one server's clock through its deadlines without delivering any messages.
+    /// Advances one server's clock and fires its expired timers, without delivering any messages.
     pub fn elapse(&mut self, process: ProcessId, span: Duration) {
         let now = self.now;
         let mut left = i64::try_from(span.0).expect("short runs");

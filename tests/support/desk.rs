@@ -1,4 +1,4 @@
-//! Runs a single client one turn at a time, without a simulator.
+//! Runs a single client's state machine one input at a time, without a simulator.
 
 use tribunal::choice::Choices;
 use tribunal::context::{Context, Input, Machine, Moment, Outbox};

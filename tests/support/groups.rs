@@ -1,5 +1,6 @@
-//! A standalone coordinator for one consumer protocol group, which applies records immediately and tracks deadlines. After each
-//! decision, it asserts that no partition has two owners, that epochs increase, and that a replay yields the same state.
+//! A standalone coordinator for one group that uses the consumer protocol. The coordinator applies records immediately and tracks
+//! deadlines. After each decision, the coordinator asserts that no partition has two owners, that epochs increase, and that
+//! replaying the log yields the same state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,9 +29,9 @@ pub struct GroupDesk {
     pub topics: TopicsView,
     pub config: BrokerConfig,
     pub now: Instant,
-    /// The events emitted since they were last taken.
+    /// The events that the test has not consumed yet.
     pub facts: Vec<GroupFact>,
-    /// The classic group that this group was downgraded to when its last consumer protocol member left.
+    /// The classic group that replaced this group after the last member that used the consumer protocol left.
     pub downgraded: Option<ClassicHandover>,
     pub log: Vec<ConsumerRecord>,
     timers: BTreeMap<(Due, MemberId), Instant>,
@@ -67,7 +68,7 @@ impl GroupDesk {
         Environment { topics: &self.topics, config: &self.config, timings, now: self.now }
     }
 
-    /// Applies a decision and appends its records to the log.
+    /// Applies a coordinator decision and appends the resulting records to the log.
     pub fn take<A>(&mut self, decision: Decision<A>) -> A {
         for record in &decision.records {
             self.group.apply(record);

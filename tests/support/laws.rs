@@ -2,8 +2,8 @@
 
 use proptest::test_runner::{Config, RngSeed};
 
-/// Returns a configuration that generates `cases` inputs from a fixed seed. Save a failing input as a separate test, not in a seed
-/// file.
+/// Returns a proptest configuration that generates `cases` inputs from a fixed seed. To keep a failing input, write a separate test
+/// for it instead of using a proptest regression file.
 pub fn cases(cases: u32) -> Config {
     Config { cases, rng_seed: RngSeed::Fixed(0x07b1_b07a), failure_persistence: None, ..Config::default() }
 }

@@ -1,5 +1,5 @@
-//! Shared support for the state machine tests, such as an in-memory disk and a `Context` around it. The binary's tests also use
-//! `traces`.
+//! Shared helpers for the state machine tests, such as an in-memory disk and a `Context` that uses that disk. The tests of the
+//! `tribunal` binary also use the `traces` module.
 
 #![allow(clippy::new_without_default, reason = "a test says what it begins with")]
 

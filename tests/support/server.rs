@@ -35,7 +35,7 @@ impl<M> Server<M> {
         self.turn_at(self.now, act)
     }
 
-    /// Runs `act` at the true time `at`, which may differ from the process's own clock.
+    /// Runs `act` at the simulated time `at`, which may differ from the time on the process's own clock.
     pub(super) fn turn_at<T>(&mut self, at: Instant, act: impl FnOnce(&mut M, &mut Context<'_>) -> T) -> T {
         self.out.effect_count = 0;
         let moment = Moment {
@@ -49,7 +49,7 @@ impl<M> Server<M> {
         act(&mut self.machine, &mut Context::new(moment, &mut self.disk, &mut self.choices, &mut self.out))
     }
 
-    /// Kills the process after the given number of effects in its next turns. `None` keeps the process alive.
+    /// Kills the process after it has performed the given number of further side effects. Passing `None` keeps the process alive.
     pub fn kill_after(&mut self, effects: Option<u32>) {
         self.out.last_effect = effects;
         self.out.is_dead = false;

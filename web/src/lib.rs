@@ -54,7 +54,7 @@ pub extern "C" fn panicked() -> *const u8 {
 }
 
 /// Runs the scenario in the buffer and returns its trace hash, or 0 if the scenario is invalid. A test compares this hash with the
-/// native binary's.
+/// hash that the native binary computes.
 #[unsafe(no_mangle)]
 pub extern "C" fn hash(seed: u64) -> u64 {
     let text = TEXT.take();

@@ -28,7 +28,7 @@ fn orders(servers: &str, group: &str) -> KafkaResult<StreamConsumer> {
     Ok(consumer)
 }
 
-/// Writes the result of processing an order, using the order's key.
+/// Writes the result of processing an order to `topic`, with the same record key as the order.
 async fn write(producer: &FutureProducer, topic: &str, order: &BorrowedMessage<'_>) -> KafkaResult<()> {
     let record = FutureRecord::to(topic).key(order.key().unwrap_or_default()).payload("one book");
     producer.send(record, PATIENCE).await.map(drop).map_err(|(error, _)| error)

@@ -40,7 +40,8 @@ fn the_corrected_stock_reserves_all() {
     reserves_all(service("stock", |env| stock::corrected::reserve(env.bootstrap_servers().to_owned())), 3);
 }
 
-/// Only one of the three faults matters, and shrinking finds it by rerunning the service in progressively smaller scenarios.
+/// Only one of the three injected faults causes the failure. Shrinking finds that fault by rerunning the service in progressively
+/// smaller scenarios.
 #[test]
 fn a_failing_scenario_is_made_small_with_its_service() {
     let faults = [

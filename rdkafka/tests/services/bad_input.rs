@@ -57,7 +57,7 @@ fn a_run_in_which_nothing_was_tested_is_no_success() {
 
 #[test]
 fn a_check_without_a_case_is_no_success() {
-    /// A check that counts crashes, which never happen in this scenario.
+    /// A check that counts crashes. This scenario has no crashes, so the count stays at zero.
     struct Crashes(u64);
 
     impl CustomCheck for Crashes {
@@ -113,7 +113,8 @@ fn a_client_in_another_thread_is_refused() {
 #[test]
 #[allow(clippy::disallowed_methods, reason = "it is the mistake")]
 fn a_service_that_never_waits_is_named() {
-    // Sleep instead of spinning so that other tests can use the CPU. The simulator cannot tell the difference.
+    // Sleep instead of spinning so that other tests can use the CPU. To the simulator, a sleeping thread and a busy loop look the
+    // same.
     let batch = service("shop", async |_| std::thread::sleep(Duration::from_secs(60))).run_seeds(&calm(), 0..1);
     assert!(only(&batch.failures).starts_with("`shop` ran for 10 s without yielding"), "{:?}", batch.failures);
 }

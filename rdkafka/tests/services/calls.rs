@@ -40,7 +40,7 @@ impl ProducerContext for Delivered {
     }
 }
 
-/// Creates the topic and writes ten records to its second partition.
+/// Creates the `orders` topic and writes ten records to its second partition.
 async fn write_ten() -> KafkaResult<()> {
     let admin: AdminClient<DefaultClientContext> = ClientConfig::new().create()?;
     let topic = NewTopic::new("orders", 2, TopicReplication::Fixed(3)).set("min.insync.replicas", "2");

@@ -1,4 +1,4 @@
-//! The former names in `tribunal::testing` and `tribunal::service` keep working.
+//! Tests that the old names of renamed items in `tribunal::testing` and `tribunal::service` still work.
 
 use std::panic::catch_unwind;
 

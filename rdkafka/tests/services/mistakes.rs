@@ -102,7 +102,7 @@ async fn in_flight(careless: bool) {
     producer.flush(Duration::from_secs(30)).expect("the cluster is well");
 }
 
-/// If an order is committed before it is packed, a failure during packing loses the order.
+/// If an order's offset is committed before the order is processed, a failure during processing loses the order.
 async fn commit_first(careless: bool) {
     write_orders().await;
     let producer = careful_producer();
@@ -140,7 +140,7 @@ async fn rebalance(careless: bool) -> KafkaResult<()> {
     Ok(())
 }
 
-/// Only a record's future reports a failed send, and `flush` succeeds regardless.
+/// A failed send is reported only through the record's delivery future, and `flush` succeeds even if a send has failed.
 async fn ignored_error(careless: bool) {
     let producer = careful_producer();
     for number in 0..20 {
@@ -183,7 +183,7 @@ async fn new_id(careless: bool) {
     }
 }
 
-/// A `read_uncommitted` consumer sends a letter for every invoice, including invoices from aborted transactions.
+/// A `read_uncommitted` consumer mails every invoice to the customer, including invoices from aborted transactions.
 async fn read_uncommitted(careless: bool) -> KafkaResult<()> {
     let producer = billing("billing")?;
     for number in 0..20 {
@@ -223,8 +223,8 @@ async fn impatient(careless: bool) {
     }
 }
 
-/// An in-memory counter restarts from zero when another process takes over. The count belongs to the partition and must be
-/// committed with it.
+/// An in-memory counter restarts from zero when another process takes over the partition. The count is per-partition state, so it
+/// must be committed together with the partition's offset.
 async fn own_memory(careless: bool) -> KafkaResult<()> {
     let producer = careful_producer();
     for shift in 0..2 {

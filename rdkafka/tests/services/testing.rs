@@ -32,7 +32,7 @@ fn simplest(strategy: impl Strategy<Value = DrawnScenario>) -> Scenario {
 fn hundreds_of_draws_are_good_scenarios_that_differ() {
     let drawn = draws(testing::scenarios(), 500);
     for scenario in &drawn {
-        // The text must describe the scenario completely, so that a saved file reproduces its runs.
+        // The scenario's TOML text must be complete, so that a saved copy of the text reproduces the same runs.
         let again = Scenario::read(&scenario.text, &scenario.file).unwrap_or_else(|mistake| panic!("{mistake}"));
         assert_eq!(again, *scenario);
     }

@@ -1,5 +1,5 @@
-//! Defines one anomaly per check, along with the other checks that the anomaly also violates. Each anomaly must be reported by the
-//! named check.
+//! Defines one anomaly (a deliberately incorrect behavior) for each check, and lists any other checks that the anomaly violates.
+//! Each anomaly must be reported by the check that it was written for.
 
 use std::sync::Arc;
 
@@ -75,7 +75,7 @@ fn drop_the_latest_of_a_key(cluster: &mut Cluster) {
     cluster.drop_records(cluster.leader, &[(cluster.high_watermark - 1, CleaningReason::Superseded)]);
 }
 
-/// Consumer c1 reads a value, and the key's tombstone is written and removed before c1 polls again.
+/// Consumer c1 reads a record, and a tombstone for that record's key is written and then removed before c1 polls again.
 fn come_by_after_the_tombstone(cluster: &mut Cluster) {
     for _ in 0..64 {
         cluster.poll();
@@ -137,7 +137,7 @@ fn fork_a_follower(cluster: &mut Cluster) {
     cluster.push(b(one), LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(cluster.leader), batch });
 }
 
-/// A leader uses its own log end as the high watermark.
+/// A leader uses its own log end offset as the high watermark.
 fn run_ahead_of_the_isr(cluster: &mut Cluster) {
     let sent = cluster.invoke(Acks::Leader);
     let base = cluster.append(&[sent.digest]);
@@ -155,7 +155,7 @@ fn forget_who_is_counted_on(cluster: &mut Cluster) {
     cluster.advance(base + 1);
 }
 
-/// The controller adds a replica to the ISR without a proposal from the leader. The replica has every record.
+/// The controller adds a fully caught-up replica to the ISR, although the leader never proposed the change.
 fn take_in_whom_the_leader_does_not_count_on(cluster: &mut Cluster) {
     let (one, _) = others(cluster);
     let all = cluster.isr.clone();
@@ -165,7 +165,7 @@ fn take_in_whom_the_leader_does_not_count_on(cluster: &mut Cluster) {
     cluster.change_partition(Some(cluster.leader));
 }
 
-/// A follower reports the start of a future epoch within its log.
+/// A follower reports that a future leader epoch starts at an offset that is already in its log.
 fn mistake_an_epoch(cluster: &mut Cluster) {
     cluster.produce(2, Acks::All);
     let (one, _) = others(cluster);
@@ -179,7 +179,7 @@ fn go_back_to_an_old_quorum_epoch(cluster: &mut Cluster) {
     cluster.push(k(3), fact(LeaderEpoch(6)));
 }
 
-/// A broker is fenced but stays in the ISR. Its registration belongs to either its first or its second incarnation.
+/// A broker is fenced but stays in the ISR. The fenced broker epoch may belong to the broker's first or second incarnation.
 fn fence_a_member_and_keep_it(cluster: &mut Cluster) {
     let (one, _) = others(cluster);
     let (broker, epoch) = (BrokerId(one), cluster.registration(one));

@@ -36,7 +36,8 @@ fn a_replica_that_is_deleted_is_a_loss_only_while_the_controller_counts_on_it() 
     assert_eq!(cluster.violated(), NOTHING, "the leader does not know yet, and that is no loss");
 }
 
-/// A log is renamed before its files are deleted, so a power failure may undo the rename and restore all of the log's records.
+/// A log's directory is renamed before its files are deleted, so a power failure may undo the rename and restore all of the log's
+/// records.
 #[test]
 fn a_deleted_log_may_come_back_as_it_was_until_another_is_begun() {
     let mut cluster = Cluster::new();
@@ -61,9 +62,9 @@ fn a_deleted_log_may_come_back_as_it_was_until_another_is_begun() {
     assert_eq!(anew.violated(), ["log-matching", "recovery-prefix"], "what was not in it does not come back");
 }
 
-/// Regression test for seed 0x1c4 of the quorum chaos scenario. Broker b2 was paused when it was elected for e1. Meanwhile, b3 lost
-/// its unsynced tail and left the ISR, and b1 became leader for e2. When b2 resumes, it first learns about e1, whose ISR included
-/// b3.
+/// Regression test for seed 0x1c4 of the `quorum` chaos scenario. Broker b2 was paused when it was elected leader for epoch 1.
+/// Meanwhile, b3 lost its unsynced records and left the ISR, and b1 became leader for epoch 2. When b2 resumes, it first learns
+/// about epoch 1, in which the ISR still included b3.
 #[test]
 fn a_leader_of_an_epoch_long_past_may_count_on_a_copy_that_was_lost_since() {
     let mut cluster = Cluster::new();
@@ -90,7 +91,7 @@ fn a_leader_of_an_epoch_long_past_may_count_on_a_copy_that_was_lost_since() {
     assert_eq!(wrong.violated(), ["committed-kept", "strong-isr", "weak-isr"], "who counts on it anew is wrong");
 }
 
-/// An ISR member that recovers less than it had synced is a violation, unless its disk reports a fault.
+/// The check fails if an ISR member recovers fewer records than it had synced, unless that broker's disk reports a fault.
 #[test]
 fn a_failed_read_is_reported_after_the_recovery_and_excuses_it() {
     let mut cluster = Cluster::new();

@@ -1,5 +1,5 @@
-//! Tests the checks on random histories. A valid history violates nothing, and an anomaly is detected by the right check regardless
-//! of what preceded it.
+//! Tests the checks on randomly generated event histories. A valid history must pass every check, and an injected anomaly must be
+//! detected by the right check regardless of the preceding events.
 
 use proptest::prelude::{Just, Strategy, prop_assert, prop_assert_eq, prop_oneof, proptest};
 use proptest::sample::select;

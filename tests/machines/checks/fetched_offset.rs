@@ -1,4 +1,4 @@
-//! Tests the check on the committed offsets that consumers fetch, using a handwritten history.
+//! Uses a handwritten event history to test the check that validates the committed offsets returned to consumers.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Tests valid group behavior that resembles an anomaly. The real anomalies are in `anomalies`.
+//! Tests consumer group behavior that looks incorrect but is valid. Behavior that really is incorrect is tested in the `anomalies`
+//! module.
 
 use std::sync::Arc;
 
@@ -208,7 +209,8 @@ fn a_partition_is_idle_from_its_owners_goodbye_until_the_next_one_knows_where_to
     assert_eq!(cluster.counts().partition_idle_us, 0, "before its first owner a partition is not idle");
     hand_over(&mut cluster, 4, PositionReason::Committed);
     let counts = cluster.counts();
-    // Six events occur one millisecond apart: two joins, the assignment, the state change, the handover and the position update.
+    // Six events occur one millisecond apart: two joins, the assignment, the group state change, the partition handover and the
+    // consumer's position update.
     assert_eq!(counts.partition_idle_us, 6_000);
     assert_eq!(counts.partition_idle_eager_us, 6_000);
     cluster.push(SECOND, ClientFact::PositionSet { partition: ORDERS, offset: Offset(4), epoch: None, why: PositionReason::Seek });

@@ -1,4 +1,4 @@
-//! Tests the check on the end offsets that consumers receive, using a handwritten history.
+//! Uses a handwritten event history to test the check that validates the end offsets returned to consumers.
 
 use super::testing::{Cluster, ORDERS, b, named};
 use tribunal::check::{Promises, Status};
@@ -7,7 +7,7 @@ use tribunal::ids::{CorrelationId, Offset, ProcessId};
 
 const OTHER: ProcessId = ProcessId::Client(77);
 
-/// Returns the check's status after one consumer has read four records and another receives `end` as the end offset.
+/// Returns the check's status after one consumer has read four records and a second consumer has received `end` as the end offset.
 fn told(end: u64, is_committed: bool) -> Status {
     let mut cluster = Cluster::new();
     cluster.produce(4, Acks::All);

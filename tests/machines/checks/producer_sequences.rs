@@ -1,4 +1,4 @@
-//! Tests the check on an idempotent producer's sequence numbers, using a handwritten log.
+//! Uses a handwritten log to test the check that validates an idempotent producer's sequence numbers.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Tests the detection of progress that is based on stale state, and of missing progress.
+//! Tests that the checks detect a leader that counts a fetch from an earlier epoch, and a consumer that stops making progress.
 
 use super::testing::{CONSUMER, Cluster, ORDERS, b, named, set};
 use tribunal::check::{Promises, Status};

@@ -1,5 +1,5 @@
-//! Tests the checks for the metadata quorum, eligible leader replicas and disks, using histories that violate each check and
-//! similar histories that do not.
+//! Tests the checks for the metadata quorum, eligible leader replicas and disks. Each check is tested with an event history that
+//! violates it and with a similar history that is valid.
 
 use std::sync::Arc;
 
@@ -47,7 +47,8 @@ fn quorum_state() -> FilePath {
     FilePath::root(FileName::QuorumState)
 }
 
-/// K5: records that k1 and k2 committed are lost when k1 restarts with an empty disk and votes for k3, which lacks them.
+/// Reproduces museum exhibit K5. Records that k1 and k2 committed are lost when k1 restarts with an empty disk and votes for k3,
+/// which lacks those records.
 fn wipe_a_voter_and_elect_who_has_it_not() -> Cluster {
     let mut cluster = Cluster::new();
     let epoch = LeaderEpoch(1);
@@ -186,7 +187,8 @@ fn a_repeated_version_changes_nothing_and_must_not_differ() {
     assert_eq!(cluster.violated(), ["epochs-monotone"]);
 }
 
-/// R9: the ISR proposal refers to an earlier incarnation of the broker.
+/// Reproduces museum exhibit R9, in which a leader's request to expand the ISR refers to an earlier incarnation of the added
+/// broker.
 #[test]
 fn a_proposal_for_a_former_life_is_stale_even_if_it_is_committed() {
     let mut cluster = Cluster::new();

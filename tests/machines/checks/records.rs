@@ -1,4 +1,4 @@
-//! Tests that every check detects its own anomaly and that no check fails on a valid history.
+//! Tests that every check detects the incorrect behavior that it was written for, and that no check fails on a valid event history.
 
 use std::sync::Arc;
 
@@ -205,8 +205,8 @@ fn the_verdict_of_a_lost_acknowledgement_tells_its_story_in_twelve_lines() {
     assert_eq!(verdict.to_string(), expected);
 }
 
-/// Regression test for seed 0x2a3 of `storm`. Broker b2 replicated a record, lost its disk and was fenced. The leader b1, which is
-/// partitioned from the controller, commits late and still counts b2's replica.
+/// Regression test for seed 0x2a3 of `storm`. Broker b2 replicated a record, lost its disk and was fenced. The leader, b1, cannot
+/// reach the controller, so b1 still counts b2's replica when it later commits the record.
 #[test]
 fn a_leader_may_count_on_a_copy_whose_loss_only_the_controller_knows_of() {
     let mut cluster = weather();
@@ -231,8 +231,8 @@ fn a_leader_may_count_on_a_copy_whose_loss_only_the_controller_knows_of() {
     assert_eq!(cluster.violated(), ["ack-on-min-isr"], "a leader that knows may not");
 }
 
-/// Regression test for seed 0x1d3 of chaos/compaction. A leader was paused, and by the time it learns that its follower has the
-/// record, retention has already deleted the record from that follower under the next leader.
+/// Regression test for seed 0x1d3 of chaos/compaction. A leader is paused before it learns that its follower has replicated a
+/// record. By the time the old leader resumes, a new leader has taken over and retention has deleted the record from that follower.
 #[test]
 fn a_leader_may_count_on_a_copy_that_was_committed_and_is_below_the_log_start_by_now() {
     let mut cluster = weather();
@@ -280,8 +280,8 @@ fn an_answer_for_records_that_were_cleaned_counts_the_copies_that_had_them() {
     assert!(alone.violated().contains(&"ack-on-min-isr"));
 }
 
-/// Regression test from a chaos run with min.insync.replicas=1. Broker b3 led e1 and never learned that b2 led e2, while the
-/// controller moved on to e3.
+/// Regression test from a chaos run with min.insync.replicas=1. Broker b3 was the leader in epoch 1 and never learned that b2 was
+/// the leader in epoch 2, while the controller moved on to epoch 3.
 #[test]
 fn who_leads_an_epoch_long_past_is_not_who_leads_by_now() {
     let mut cluster = weather();
@@ -303,7 +303,7 @@ fn who_leads_an_epoch_long_past_is_not_who_leads_by_now() {
     assert_eq!(cluster.violated(), NOTHING);
 }
 
-/// A leader that exposes records above the high watermark exposes records that may later be lost.
+/// Records above the high watermark may still be lost, so a leader must not expose them to consumers.
 #[test]
 fn what_was_read_must_not_be_taken_back() {
     let mut cluster = weather();
@@ -316,7 +316,8 @@ fn what_was_read_must_not_be_taken_back() {
     assert_eq!(cluster.violated(), ["committed-kept", "leader-completeness"]);
 }
 
-/// A truncation is reported before it is executed, so a crash in between may preserve the reported records, but no others.
+/// The truncation event is emitted before the log is truncated. After a crash between the two steps, the records named in that
+/// event may still exist, but no other truncated records may.
 #[test]
 fn a_reported_truncation_may_never_have_happened() {
     let mut cluster = weather();
@@ -411,8 +412,8 @@ fn the_sends_of_all_producers_to_the_busiest_partition_are_counted() {
     assert_eq!((counts.sends, counts.busiest_partition_sends), (5, 3));
 }
 
-/// A check that Kafka does not guarantee. A slow consumer may miss a tombstone even in a valid history, and the records that
-/// another anomaly makes it miss may or may not be the latest for their keys.
+/// The name of a check whose property Kafka does not guarantee. A slow consumer may miss a tombstone even in a valid history. If
+/// another anomaly makes a consumer miss records, this check fails only when those records are the latest for their keys.
 const TOO_LATE: &str = "reader-up-to-date";
 
 /// Filters `names` down to the checks that always pass on a valid history.
@@ -420,8 +421,8 @@ pub(super) fn promised(names: &[&'static str]) -> Vec<&'static str> {
     names.iter().copied().filter(|name| *name != TOO_LATE).collect()
 }
 
-/// If an idempotent producer retries a batch in a new epoch, the broker cannot detect the duplicate (KIP-360). Such a duplicate is
-/// excused only if another send has expired first or if the first copy was deleted.
+/// If an idempotent producer retries a batch with a new producer epoch, the broker cannot detect the duplicate (KIP-360). The check
+/// allows such a duplicate only if another send expired earlier or if the original record was deleted.
 #[test]
 fn a_second_copy_needs_a_reason() {
     let copies = |gives_up: bool, is_deleted: bool| {

@@ -12,7 +12,7 @@ use tribunal::time::Duration;
 
 const DAY: Duration = Duration::from_secs(86_400);
 
-/// Returns the digest of a value for one of three keys.
+/// Returns the digest (hash) of a test record that has one of three record keys.
 fn value(key: u64, number: u64) -> Digest {
     Cluster::digest_of(key, number, false)
 }
@@ -155,7 +155,8 @@ fn a_due_segment_does_not_outlive_two_looks() {
     assert!(!dead.violated().contains(&"retention-contract"));
 }
 
-/// Regression test for seed 0x516 of chaos/compaction. The last segment was due for deletion and then grew past the high watermark.
+/// Regression test for seed 0x516 of chaos/compaction. The last segment became eligible for deletion, and then new records above
+/// the high watermark were appended to it.
 #[test]
 fn a_segment_that_grows_beyond_the_high_watermark_is_not_due() {
     let mut cluster = Cluster::new();
@@ -178,8 +179,8 @@ fn a_segment_that_grows_beyond_the_high_watermark_is_not_due() {
     assert!(cluster.violated().contains(&"retention-contract"));
 }
 
-/// Regression test for seeds 0x0 and 0x52 of chaos/compaction. A broker was waiting for its disk and, after a restart, for the
-/// controller.
+/// Regression test for seeds 0x0 and 0x52 of chaos/compaction. A broker was first waiting for its disk, and was then waiting for
+/// the controller after a restart.
 #[test]
 fn who_waits_for_a_disk_or_has_not_heard_of_its_replicas_owes_nothing() {
     let mut cluster = segments();

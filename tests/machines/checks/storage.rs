@@ -8,7 +8,7 @@ use tribunal::event::{CleaningReason, ClientFact, LogFact, PositionReason, Repli
 use tribunal::ids::{BrokerId, Digest, LeaderEpoch, Offset};
 use tribunal::time::Duration;
 
-/// Returns the digest of a value for one of three keys.
+/// Returns the digest (hash) of a test record that has one of three record keys.
 fn value(key: u64, number: u64) -> Digest {
     Cluster::digest_of(key, number, false)
 }
@@ -17,7 +17,8 @@ fn tombstone(key: u64, number: u64) -> Digest {
     Cluster::digest_of(key, number, true)
 }
 
-/// Builds a log with four single-record batches. Offsets 0 and 1 share a key, and offsets 2 and 3 have other keys.
+/// Builds a log with four single-record batches. The records at offsets 0 and 1 share a key, and the records at offsets 2 and 3
+/// have other keys.
 fn stored() -> Cluster {
     let mut cluster = Cluster::new();
     for digest in [value(0, 1), value(0, 2), value(1, 3), value(2, 4)] {
@@ -30,8 +31,8 @@ fn superseded(offsets: &[u64]) -> Vec<(u64, CleaningReason)> {
     offsets.iter().map(|offset| (*offset, CleaningReason::Superseded)).collect()
 }
 
-/// Builds a cleaned log whose first batch had three records for one key and one for another. The cleaner removes the superseded
-/// records and keeps two.
+/// Builds a compacted log whose first batch originally had three records with one key and a fourth record with another key. The
+/// cleaner removes the superseded records and keeps the remaining two records.
 fn cleaned() -> Cluster {
     let mut cluster = Cluster::new();
     cluster.store(&[value(0, 1), value(0, 2), value(1, 3), value(0, 4)]);
@@ -114,8 +115,8 @@ fn a_log_comes_back_without_what_its_cleaner_dropped_and_with_all_else() {
     assert_eq!(lacking.violated(), ["recovery-prefix"], "offset 3 was not cleaned away");
 }
 
-/// Regression test for seed 0x1551 of chaos/compaction. A truncation was reported before it was executed, and then the disk
-/// operation failed.
+/// Regression test for seed 0x1551 of chaos/compaction. The broker emitted a truncation event, but the disk operation that should
+/// have truncated the log then failed.
 #[test]
 fn what_was_cleaned_before_a_cut_that_was_never_made_may_be_missing() {
     let mut cluster = cleaned();
@@ -132,7 +133,7 @@ fn what_was_cleaned_before_a_cut_that_was_never_made_may_be_missing() {
     assert!(lacking.violated().contains(&"recovery-prefix"));
 }
 
-/// The process crashes before it reports the cleaning, and the next startup completes the segment swap.
+/// The broker crashes before it emits the event for a cleaner pass, and completes the segment swap at the next startup.
 #[test]
 fn a_cleaning_that_is_completed_by_the_next_start_is_judged_then() {
     let mut cluster = stored();
@@ -231,7 +232,8 @@ fn a_tombstone_is_there_until_its_horizon() {
     assert_eq!(left.violated(), ["compaction-contract"], "the value is still there");
 }
 
-/// Under the old rule, the batch has no delete horizon, so the retention time starts at the first cleaning.
+/// Under the old tombstone rule, a batch has no delete horizon, so a tombstone's retention period starts when the cleaner first
+/// processes the tombstone.
 #[test]
 fn a_tombstone_without_a_horizon_goes_by_when_it_was_first_cleaned() {
     let mut cluster = deleted();
@@ -246,7 +248,8 @@ fn a_tombstone_without_a_horizon_goes_by_when_it_was_first_cleaned() {
     }
 }
 
-/// Museum S10: b3 is offline while a tombstone is written and removed, so it resumes from its log end and never sees the tombstone.
+/// Reproduces museum exhibit S10. Broker b3 is offline while a tombstone is written and removed, so b3 resumes fetching from its
+/// log end offset and never sees the tombstone.
 #[test]
 fn a_leader_in_whose_log_a_deleted_key_lives_again_is_found() {
     let mut cluster = Cluster::new();

@@ -143,7 +143,7 @@ impl Cluster {
         step
     }
 
-    /// Appends an event in the same turn as the previous event.
+    /// Appends an event as if the same state machine call had emitted both this event and the previous event.
     pub(super) fn push_at_once(&mut self, process: ProcessId, fact: impl Into<Fact>) {
         let at = self.now;
         self.push(process, fact);
@@ -152,7 +152,7 @@ impl Cluster {
         }
     }
 
-    /// Returns the counters for the history so far.
+    /// Returns the counters computed from the events recorded so far.
     pub(super) fn counts(&self) -> Counts {
         *self.observed(Promises::default()).counts()
     }
@@ -161,7 +161,7 @@ impl Cluster {
         self.now = self.now.plus(span);
     }
 
-    /// Makes the application pass a new record to p1.
+    /// Makes the application pass a new record to producer p1.
     pub(super) fn invoke(&mut self, acks: Acks) -> Sent {
         self.sends += 1;
         let (send, digest) = (SendId(self.sends), Digest(u64::from(self.sends).wrapping_mul(0x9E37_79B9_97F4_A7C5)));
@@ -295,7 +295,7 @@ impl Cluster {
         }
     }
 
-    /// Returns a broker's leader epoch cache, truncated to its log end.
+    /// Returns a broker's leader epoch cache, truncated to the broker's log end offset.
     pub(super) fn epochs_of(&mut self, broker: u16) -> Vec<(LeaderEpoch, Offset)> {
         let end = Offset(self.end(broker));
         let epochs = self.epochs.get_mut(usize::from(broker - 1)).expect("brokers are 1 to 3");
@@ -303,7 +303,7 @@ impl Cluster {
         epochs.clone()
     }
 
-    /// Makes the leader take its role and the other ISR members follow it.
+    /// Makes the elected broker become the leader and the other ISR members become its followers.
     pub(super) fn take_roles(&mut self) {
         self.high_watermark = self.high_watermark.min(self.end(self.leader));
         let (leader, epoch, high_watermark) = (self.leader, self.epoch, Offset(self.high_watermark));
@@ -364,7 +364,7 @@ impl Cluster {
         checks
     }
 
-    /// Returns the names of the violated checks, in table order.
+    /// Returns the names of the violated checks, in the order in which the report lists the checks.
     pub(super) fn violated(&self) -> Vec<&'static str> {
         let results = self.judge(Promises::default());
         results.iter().filter(|result| result.status == Status::Violated).map(|result| result.name).collect()

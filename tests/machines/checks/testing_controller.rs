@@ -20,7 +20,7 @@ impl Cluster {
         self.push(ProcessId::Controller(1), ControllerFact::PartitionChanged { partition: ORDERS, now: Arc::new(now) });
     }
 
-    /// Makes the controller commit the current ISR and the leader adopt it.
+    /// Makes the controller commit the current ISR, and then makes the leader adopt that ISR.
     pub(super) fn change_isr(&mut self) {
         self.change_partition(Some(self.leader));
         self.adopt_isr();

@@ -30,7 +30,7 @@ impl Cluster {
         self.commit_metadata(3);
     }
 
-    /// Makes k1 commit its log and every broker apply it.
+    /// Makes controller k1 commit its metadata log, and then makes every broker apply the committed records.
     fn commit_metadata(&mut self, end: u64) {
         self.metadata_end = Offset(end);
         self.push(k(1), RaftFact::MetadataCommitted { end: self.metadata_end, epoch: LeaderEpoch(1) });

@@ -1,5 +1,5 @@
-//! Retention and compaction for the fake cluster in [`super::testing`]. A record's digest determines its key and whether it is a
-//! tombstone.
+//! Retention and compaction for the fake cluster in [`super::testing`]. A test record's digest (hash) determines the record's key
+//! and whether the record is a tombstone.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -36,7 +36,7 @@ impl Cluster {
         keys.map(|(key, value)| (key.to_owned(), value.to_owned())).into()
     }
 
-    /// Returns the key of the record with this digest, which is one of three possible keys.
+    /// Returns the key of the record with this digest. Test records use only three distinct keys.
     pub(super) fn key(digest: Digest) -> Bytes {
         Bytes::from((digest.0 % 3).to_string())
     }

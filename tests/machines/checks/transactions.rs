@@ -105,7 +105,8 @@ fn a_producer_that_is_alone_with_its_id_is_not_fenced() {
     }
 }
 
-/// An open transaction holds back the last stable offset, but never below the log start offset, or consumers would reset forever.
+/// An open transaction holds back the last stable offset. The last stable offset must never fall below the log start offset, or
+/// consumers would keep resetting their position forever.
 #[test]
 fn the_last_stable_offset_is_within_the_log() {
     let mut cluster = weather();
@@ -132,7 +133,8 @@ fn only_committed_records_are_read() {
     assert_eq!(aborted.anomalies(), ["read-committed"]);
 }
 
-/// The new leader has the same producer's records at different offsets, and its own marker decides the outcome.
+/// The new leader has the same producer's records at different offsets, and the transaction marker in the new leader's log decides
+/// the outcome.
 #[test]
 fn the_newest_leaders_log_decides_what_a_transaction_has() {
     let mut cluster = Cluster::new();
@@ -216,7 +218,7 @@ fn a_transaction_that_its_coordinator_does_not_know_never_ends() {
 }
 
 impl Cluster {
-    /// Makes g1 commit its input up to `offset`.
+    /// Makes group g1 commit its input offsets up to `offset`.
     fn commit_input(&mut self, offset: u64) {
         let (group, member, offset) = (g1(), member(CONSUMER), Offset(offset));
         self.push(b(1), GroupFact::OffsetCommitted { group, partition: ORDERS, offset, member, epoch: 1, decided: Step::NONE });

@@ -207,7 +207,7 @@ impl Bench {
     }
 }
 
-/// Methods that advance time and run turns.
+/// Methods that advance time and run the client's state machine.
 impl Bench {
     fn wait(&mut self, span: &str) -> Outcome<String> {
         let until = self.now.plus(span_of(Some(span))?);

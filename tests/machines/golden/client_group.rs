@@ -1,4 +1,5 @@
-//! Script commands for a group consumer, covering its application and the coordinator that the script acts as.
+//! Script commands for a consumer in a group. The commands control the consumer's application and let the script stand in for the
+//! group coordinator.
 
 use std::sync::Arc;
 

@@ -27,12 +27,13 @@ use crate::golden::groups::Groups;
 use crate::golden::scripts::{Outcome, rest, run_all, span_of};
 use crate::golden::{cluster_brokers, cluster_clients, cluster_disks};
 
-/// The cluster, the processes that the script acts as, and the output that has been printed so far.
+/// The state of a running script, including the cluster, the processes that the script stands in for, and the output printed so
+/// far.
 pub struct World {
     pub cluster: Cluster,
     pub groups: Groups,
     pub output: String,
-    /// The topic IDs as the controllers last knew them. A deleted topic keeps its ID in this map.
+    /// The topic IDs most recently known to the controllers. A deleted topic keeps its ID in this map.
     topics: BTreeMap<String, TopicId>,
     /// The broker epochs from the registration responses.
     pub broker_epochs: BTreeMap<BrokerId, BrokerEpoch>,
@@ -196,7 +197,7 @@ impl World {
         self.patience = Duration::from_millis(10);
     }
 
-    /// Returns a command's request, its sender, and the group member that it is sent for.
+    /// Returns the request for a script command, the request's sender, and the group member on whose behalf the request is sent.
     fn request(
         &mut self,
         name: &str,

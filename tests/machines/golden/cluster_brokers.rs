@@ -1,5 +1,5 @@
-//! Commands for brokers that a cluster script acts as instead of starting. Their requests go to k1 unless the command names another
-//! controller.
+//! Commands that let a cluster script stand in for a broker instead of starting a real broker. The scripted broker's requests go to
+//! k1 unless the command names another controller.
 
 use std::sync::Arc;
 

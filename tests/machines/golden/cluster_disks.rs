@@ -1,4 +1,4 @@
-//! Disk commands in cluster scripts. They apply to b1 unless the command names another broker.
+//! Disk commands in cluster scripts. A disk command applies to b1 unless it names another broker.
 
 use std::fmt::Write as _;
 

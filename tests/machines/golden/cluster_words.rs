@@ -18,7 +18,7 @@ pub fn is_about(word: &str, fact: &Fact) -> bool {
             )
         }
         "quorum" => match fact {
-            // Printing one feature is enough to show that the features were initialized.
+            // Printing one feature flag is enough to show that the feature flags were initialized.
             Fact::Controller(ControllerFact::FeatureChanged { feature, .. }) => feature.as_str() == "elr",
             Fact::Controller(_) | Fact::Raft(RaftFact::QuorumLeaderElected { .. } | RaftFact::SnapshotTaken { .. }) => true,
             _ => false,

@@ -67,7 +67,7 @@ pub enum ClusterCommand {
 }
 
 impl ClusterCommand {
-    /// Runs a shared command, or returns the command if it is not a shared one.
+    /// Runs the command if all script runners share it. Otherwise, returns the command for the caller to handle.
     pub fn run<M: Member>(command: &Command, cluster: &mut Cluster<M>) -> Outcome<Option<Command>> {
         match Self::try_from(command)? {
             Self::Start(servers) => servers.into_iter().for_each(|Process(id)| cluster.start(id)),

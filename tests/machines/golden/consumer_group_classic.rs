@@ -1,4 +1,5 @@
-//! Commands for classic members of a consumer protocol group, and for the classic group that it was upgraded from.
+//! Script commands for classic members of a group that uses the consumer protocol, and for the classic group that existed before
+//! the upgrade.
 
 use std::fmt::Write as _;
 use std::sync::Arc;

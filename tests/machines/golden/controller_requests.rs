@@ -1,4 +1,4 @@
-//! The broker and admin requests that all scripts with a controller share, and the formatting of their responses.
+//! Builds the broker and admin requests that golden scripts send to a controller, and formats the responses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -23,7 +23,7 @@ use crate::golden::groups_client::Client;
 use crate::golden::groups_words as words;
 use crate::golden::scripts::{Outcome, rest};
 
-/// The members that the script acts as, and the group that the current command applies to.
+/// The group members that the script stands in for, and the group that the current command applies to.
 pub struct Groups {
     /// The default recipient for requests that do not name a server.
     pub coordinator: ProcessId,

@@ -48,8 +48,8 @@ impl Client {
         }
     }
 
-    /// Applies a command's arguments to the member. Changes to its settings persist, but overrides of its ID and generation apply
-    /// only to this request.
+    /// Applies a command's arguments to the group member. Changes to the member's settings persist, but overrides of the member ID
+    /// and generation apply only to the current request.
     pub fn as_said(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<Self> {
         let words = |list: &str| list.split('/').filter(|word| !word.is_empty()).map(str::to_owned).collect();
         if let Some(instance) = args.take_key("instance") {

@@ -307,8 +307,8 @@ impl Runner {
         Ok(state)
     }
 
-    /// Crashes after each effect in turn and prints the files and the recovery result. Consecutive effects with the same result
-    /// share one line.
+    /// Simulates a crash after each disk operation in turn, and prints the files and the recovery result. Consecutive crash points
+    /// with the same result share one line.
     fn fail_anywhere(&mut self, power: bool, out: &mut String) -> Outcome<()> {
         let (disk, log) = (self.bench.disk.clone(), self.log()?.clone());
         let (before, end) = (self.state()?, log.end_offset());

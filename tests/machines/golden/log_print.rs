@@ -142,7 +142,7 @@ pub fn write_facts(facts: Vec<Fact>, shows_writes: bool, out: &mut String) -> Ou
                 | LogFact::LogFlushed { .. }
                 | LogFact::IndexesRebuilt { .. }
         );
-        // Skip log creation and index probes, which occur in every script and are never the subject of one.
+        // Skip the events for log creation and index lookups, because they occur in every script and no script tests them.
         if !matches!(fact, LogFact::LogCreated { .. } | LogFact::IndexProbed { .. }) && (shows_writes || !is_write) {
             write_fact(&fact, out)?;
         }

@@ -33,7 +33,7 @@ impl Runner {
         let mut out = String::new();
         for event in std::mem::take(&mut self.quorum.events) {
             if is_start && matches!(event.fact, Fact::Raft(RaftFact::VotersChanged { .. })) {
-                continue; // every startup reports the voters
+                continue; // skip this event, because every startup reports the voter set
             }
             if let Some(reply) = event_line(&event.fact) {
                 writeln!(out, "{}: {reply}", event.process).expect("a String takes all");
@@ -65,8 +65,8 @@ impl Runner {
         Ok(())
     }
 
-    /// Handles `deliver`, which delivers all queued messages and those that they trigger, and `deliver k1 k2`, which delivers only
-    /// the messages from k1 to k2.
+    /// Handles the `deliver` command. Without arguments, the command delivers all queued messages and any messages that they
+    /// trigger. `deliver k1 k2` delivers only the messages from k1 to k2.
     fn deliver(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let Some((from, to)) = link(args)? else {
             self.quorum.deliver_all();
@@ -93,8 +93,8 @@ impl Runner {
         Ok(())
     }
 
-    /// Handles `damage k1 log 117` and `damage k1 snapshot 60`, which flip one bit of that byte in the server's newest log or
-    /// snapshot file.
+    /// Handles `damage k1 log 117` and `damage k1 snapshot 60`, which flip one bit at the given byte position in the server's
+    /// newest log or snapshot file.
     fn damage(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let who = process_of(args.next_pos())?;
         let is_log = args.next_pos().ok_or("the log or the snapshot?")? == "log";

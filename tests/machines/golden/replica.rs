@@ -275,7 +275,8 @@ impl Stage {
         Ok(())
     }
 
-    /// Reconciles a follower's log under the older rules, which query one leader epoch at a time until the follower can fetch.
+    /// Truncates a follower's log using the older replication protocol, in which the follower queries one leader epoch at a time
+    /// until it can start fetching.
     fn align(&mut self, who: BrokerId) -> Outcome<()> {
         loop {
             let replica = &self.brokers[&who].replica;

@@ -1,6 +1,6 @@
-//! Property tests for the coordinator's assignors. Every subscribed partition is assigned to exactly one subscriber. `uniform` is
-//! optimally balanced and, among equally balanced assignments, moves the fewest partitions (verified by brute force for small
-//! groups). `range` is balanced within each topic.
+//! Property tests for the coordinator's assignors. Every subscribed partition is assigned to exactly one subscriber. The `uniform`
+//! assignor is optimally balanced and, among equally balanced assignments, moves the fewest partitions (verified by brute force for
+//! small groups). The `range` assignor is balanced within each topic.
 
 use std::collections::BTreeSet;
 
@@ -71,7 +71,8 @@ fn wanted(spec: &AssignmentSpec) -> Vec<TopicPartition> {
     topics.flat_map(|(topic, count)| (0..*count).map(|index| TopicPartition::new(*topic, PartitionIndex(index)))).collect()
 }
 
-/// Returns the sum of the squared loads and the number of partitions taken from members that still subscribe to them.
+/// Returns the sum of the squared per-member partition counts, and the number of partitions taken from members that still subscribe
+/// to them.
 fn cost(spec: &AssignmentSpec, plan: &[Vec<TopicPartition>]) -> (usize, usize) {
     let squares = plan.iter().map(|share| share.len() * share.len()).sum();
     let moved = spec.members.iter().zip(plan).map(|(member, share)| {

@@ -32,7 +32,7 @@ proptest! {
         bench.killed_turn(killed_after, |cx| write(FILE, &new, Switch::On, cx));
         bench.disk.lose_power_but(|unsynced| unsynced.min(keep));
         let found = bench.turn(|cx| read(FILE, cx)).expect("it is whole");
-        let is_done = killed_after >= 5; // delete, append, sync, rename, sync the directory
+        let is_done = killed_after >= 5; // the five operations are delete, append, sync, rename and directory sync
         prop_assert_eq!(&found, if is_done { &new } else { &old });
     }
 }

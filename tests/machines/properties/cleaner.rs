@@ -32,7 +32,7 @@ enum Op {
         high_watermark: u8,
     },
     Crash,
-    /// Kills the process after this many effects of a cleaning, and restarts it.
+    /// Kills the broker process after this many disk operations of a cleaner pass, and then restarts the process.
     KilledCleaning(u32),
     DeleteRecords(u8),
 }
@@ -201,8 +201,8 @@ proptest! {
         }
     }
 
-    /// A consumer that reads within `delete.retention.ms` of a tombstone's first cleaning sees the tombstone. Only superseded
-    /// tombstones are removed earlier.
+    /// A consumer is guaranteed to see a tombstone if it reads within `delete.retention.ms` after the cleaner first processes that
+    /// tombstone. Only superseded tombstones are removed earlier.
     #[test]
     fn a_tombstone_is_seen_for_its_time(ops in vec(op(), 1..60)) {
         let mut trial = Trial::new();

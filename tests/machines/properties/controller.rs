@@ -194,7 +194,7 @@ impl Trial {
         }
     }
 
-    /// Applies an admin operation or one of the remaining broker requests.
+    /// Applies an admin operation, or a broker request that no other method handles.
     fn operate(&mut self, happening: &Happening) {
         let timeout = Duration::from_secs(1);
         let topic = |name: &u8| format!("t{name}");
@@ -304,9 +304,9 @@ fn set(topic: String, key: &str, value: String) -> Request {
     IncrementalAlterConfigsRequest { changes: vec![change] }.into()
 }
 
-/// Asserts the invariants for unavailable brokers. A fenced broker leads no partition, and stays in an ISR only as its last member
-/// when eligible leader replicas are disabled. A broker that lost a disk leads no partition from that disk. Eligible leader
-/// replicas are only kept while the ISR is too small.
+/// Asserts the invariants for unavailable brokers. A fenced broker leads no partition. A fenced broker stays in an ISR only if it
+/// is the last member and eligible leader replicas are disabled. A broker that lost a disk leads no partition that was stored on
+/// that disk. Eligible leader replicas are only kept while the ISR is below its minimum size.
 fn assert_fenced_brokers_are_out(image: &MetadataImage) {
     let has_elr = image.variants(Variants::default()).elr.is_on();
     for (partition, facts) in image.partitions() {
@@ -320,7 +320,8 @@ fn assert_fenced_brokers_are_out(image: &MetadataImage) {
     }
 }
 
-/// Asserts that a snapshot is equivalent to the log, and that its delta transforms any other image into this image.
+/// Asserts that a snapshot restores the same metadata image as the log, and that the delta from an empty image creates every
+/// partition.
 fn assert_snapshot_stands_for_it(image: &MetadataImage) {
     let records: Vec<_> = image.to_records().iter().map(MetadataRecord::encode).collect();
     let copy = MetadataImage::from_snapshot(image.end(), &records).expect("what was just written");

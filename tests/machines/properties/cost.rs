@@ -1,8 +1,8 @@
-//! Tests that the cost of a record does not depend on the size of the log.
+//! Tests that the cost of processing a record does not depend on the size of the log.
 //!
-//! The test runs the same ten seconds twice on a quiet cluster without randomness, first with a small log and then with a large
-//! log. Every 20 ms, a record is sent, replicated, acknowledged and consumed. Each kind of event must occur equally often in both
-//! runs.
+//! The test simulates the same ten seconds twice on a quiet cluster without randomness, first with a small log and then with a
+//! large log. Every 20 ms, a record is sent, replicated, acknowledged and consumed. Each kind of event must occur equally often in
+//! both runs.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,8 @@ const BULK_RATE: u64 = 50_000;
 const FROM: Instant = Instant(30_000_000);
 const TO: Instant = Instant(40_000_000);
 
-/// The events that a segment roll causes. They are excluded because the number of rolls depends on how full the last segment was.
+/// The events that a segment roll causes. These events are not counted, because the number of rolls depends on how full the last
+/// segment was.
 const ENDS_OF_SEGMENTS: [&str; 4] = ["SegmentRolled", "LogFlushed", "RecoveryPointsCheckpointed", "IndexProbed"];
 
 fn scenario(records: u64) -> Scenario {
@@ -27,7 +28,7 @@ fn scenario(records: u64) -> Scenario {
     Scenario::read(&text, "cost").expect("it is well formed")
 }
 
-/// Returns the event counts for the ten seconds, and the total number of records at that point.
+/// Returns the event counts for the ten measured seconds, and the total number of records at the end of that period.
 fn ten_seconds_after(records: u64) -> (BTreeMap<String, u64>, u64) {
     let mut session = Session::new(&scenario(records), &RunOptions::of(1));
     let mut committed = 0;
@@ -45,7 +46,7 @@ fn ten_seconds_after(records: u64) -> (BTreeMap<String, u64>, u64) {
     (counts, committed)
 }
 
-/// Returns the name to count an event under. Heartbeats and metadata requests run on their own timers and are not counted.
+/// Returns the name under which an event is counted. Heartbeats and metadata requests run on their own timers and are not counted.
 fn name(fact: &Fact) -> Option<String> {
     let Fact::Network(network) = fact else { return Some(fact.name().to_owned()) };
     let NetworkFact::MessageSent { message, .. } = network else { return None };

@@ -21,7 +21,8 @@ use tribunal_tests::{Answer, Cluster, cases};
 const BROKER: ProcessId = ProcessId::Broker(BrokerId(1));
 const GROUPS: [&str; 2] = ["g1", "g2"];
 
-/// An action on a group, where the second number identifies the member. In the first group, members 0 and 1 are static members.
+/// An action on a consumer group, where `at` holds the group's index and the member's index. In the first group, members 0 and 1
+/// are static members.
 #[derive(Clone, Debug)]
 enum Step {
     Join { at: (usize, usize), is_new: bool },
@@ -290,7 +291,7 @@ proptest! {
             world.take(step);
         }
         let before = world.picture(true);
-        // After the restart, the coordinator has only its log to rebuild from.
+        // After the restart, the coordinator must rebuild its state from its log alone.
         world.cluster.start(BROKER);
         world.await_coordinator();
         let after = world.picture(false);

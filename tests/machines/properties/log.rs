@@ -1,4 +1,5 @@
-//! Compares a log with a simple list of records under appends, truncations, crashes and power failures.
+//! Compares a partition log with a reference model (a simple list of records) under appends, truncations, crashes and power
+//! failures.
 
 use bytes::Bytes;
 use proptest::collection::vec;
@@ -34,7 +35,7 @@ enum Op {
     Crash,
     CleanRestart,
     PowerFailure(Vec<Index>),
-    /// Kills the process after this many effects of the operation.
+    /// Runs the log operation, but kills the process after this many disk operations.
     Killed(u32, Box<Op>),
 }
 
@@ -78,7 +79,7 @@ impl Model {
         self.start + self.rows.len() as u64
     }
 
-    /// Truncates the model at `end`, which the log returned and which must be a batch boundary.
+    /// Truncates the reference model at `end`, the offset that the real log returned. That offset must be a batch boundary.
     fn cut(&mut self, end: Offset) {
         assert!(end.0 >= self.start && end.0 <= self.end(), "{end} of {}..{}", self.start, self.end());
         self.rows.truncate(usize::try_from(end.0 - self.start).expect("small"));
@@ -213,7 +214,7 @@ impl Trial {
                 let before = self.model.clone();
                 let after = self.act(op, Some(*effects));
                 self.recover(false);
-                // However far the operation got, the log is a prefix of either its old or its new contents.
+                // No matter where the operation was interrupted, the log must be a prefix of either its old or its new contents.
                 let is_new = self.log.start_offset().0 == after.start && after.end() >= before.end();
                 self.model = if is_new { after } else { before };
                 if self.log.start_offset().0 != self.model.start {

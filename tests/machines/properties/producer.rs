@@ -102,7 +102,7 @@ struct World {
     leader_epoch: u32,
     sends: u32,
     endings: BTreeMap<u32, Vec<Ending>>,
-    /// The sends in each partition's log, in order and including duplicates.
+    /// The records in each partition's log, identified by send number, in log order and including duplicates.
     logs: BTreeMap<PartitionIndex, Vec<u32>>,
     acks: Acks,
 }
@@ -262,8 +262,8 @@ impl World {
         }
     }
 
-    /// Processes the pending requests on a connection that the producer closed, because the producer must assume that they were
-    /// processed.
+    /// Processes the requests that were pending when the producer closed a connection. The producer must assume that the broker may
+    /// have processed those requests.
     fn close(&mut self, server: ProcessId) {
         let mut kept = Vec::new();
         for waiting in std::mem::take(&mut self.waiting) {

@@ -119,7 +119,8 @@ impl MonotonicHighWatermark {
     }
 }
 
-/// Committed records are on the disks of a majority of the voters that the leader knew at the time.
+/// Committed records are stored on the disks of a majority of the voters, according to the leader's voter set at the time of the
+/// commit.
 #[derive(Default)]
 struct MajorityReachedHighWatermark {
     voters: BTreeMap<ProcessId, Vec<VoterKey>>,
@@ -269,8 +270,8 @@ impl Story {
             }
             Happening::Reconfigure { who, add } => {
                 let voter = VoterKey { voter: server(who), directory: None };
-                // Never remove the leader of a two-voter quorum. If that leader crashed with its removal only in its own log, it
-                // could not be a candidate, and the other voter could not win without it.
+                // Never remove the leader of a two-voter quorum. If that leader crashed before replicating its own removal, it
+                // could no longer be a candidate, and the other voter could not win an election without its vote.
                 let may_be = |leader: &ProcessId| {
                     add || voter.voter != *leader || quorum.raft(*leader).is_some_and(|raft| raft.voters().len() > 2)
                 };

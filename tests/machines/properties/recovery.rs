@@ -32,7 +32,7 @@ enum Op {
     Crash,
     /// The power fails, and these numbers determine which data is lost.
     PowerFailure(Vec<u32>),
-    /// The process is killed after this many effects of an append, and then the power fails.
+    /// The process is killed after this many disk operations of an append, and then the power fails.
     KilledThenPower(u32, Vec<u32>),
     /// An index or the leader epoch file is missing when the process restarts.
     LoseDerived(Index),
@@ -54,7 +54,7 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// A source of choices that cycles through a list of numbers.
+/// A source of random choices that cycles through a fixed list of numbers.
 struct Drawn<'a>(std::iter::Cycle<std::slice::Iter<'a, u32>>);
 
 impl Drawn<'_> {
@@ -142,7 +142,7 @@ impl Trial {
         assert!(before.starts_with(&after), "what came back is a prefix of what was there");
         self.batches.retain(|(base, _)| *base < end);
         if known.recovery_point > end {
-            self.checkpoint(); // a broker also checkpoints here
+            self.checkpoint(); // a real broker also writes a checkpoint here
         }
         for (base, bytes) in &after {
             let epoch = RecordBatch::decode(bytes.clone().into()).expect("sound").header.leader_epoch;
@@ -176,14 +176,15 @@ impl Trial {
                 let (start, end) = (self.log.start_offset(), self.log.end_offset());
                 let to = Offset(start.0 + index.index(usize::try_from(end.0 - start.0).expect("small") + 1) as u64);
                 self.turn(|log, cx| log.truncate_to(to, TruncationReason::DivergingEpoch, cx));
-                self.checkpoint(); // a broker also checkpoints here, or the recovery point would cover different records
+                self.checkpoint(); // like a real broker, checkpoint so that the recovery point does not cover new records
                 let end = self.log.end_offset();
                 self.batches.retain(|(base, _)| *base < end);
             }
             Op::StartAt(index) => {
                 let (start, end) = (self.log.start_offset(), self.log.end_offset());
                 let to = Offset(start.0 + index.index(usize::try_from(end.0 - start.0).expect("small") + 1) as u64);
-                // A log start offset is only guaranteed once it is externally visible, so the test persists it immediately.
+                // A new log start offset only has to survive a crash once clients can see it, so the test persists the offset
+                // immediately.
                 self.turn(PartitionLog::flush);
                 self.turn(|log, cx| log.advance_start(to, cx));
                 self.checkpoint();

@@ -1,4 +1,4 @@
-//! Tests that the view derived from the trace matches every replica's actual log and role.
+//! Tests that the cluster state reconstructed from the trace (the `View`) matches every replica's actual log and role.
 
 use proptest::prelude::*;
 use tribunal::event::Event;
@@ -16,7 +16,7 @@ fn storm() -> Scenario {
     Scenario::embedded("storm").expect("it is embedded").expect("it is well formed")
 }
 
-/// Compares the view with every replica on every running broker.
+/// Compares the reconstructed `View` with every replica on every running broker.
 fn assert_true(view: &View, session: &Session, brokers: u16) {
     for broker in (1..=brokers).map(BrokerId) {
         let Some(node) = session.world().node(ProcessId::Broker(broker)) else { continue };

@@ -17,7 +17,7 @@ fn messages_of_one_connection_arrive_in_order_one_microsecond_apart() {
     watched.until(10_000);
     let sent = [watched.tell(P1, B1), watched.tell(P1, B1), watched.tell(P1, B1)];
     let events = watched.until(20_000);
-    // The second and third messages wait while the broker handles the first, because each turn takes 5 µs.
+    // The second and third messages wait while the broker handles the first, because handling a message takes 5 µs.
     assert_eq!(deliveries(&events), [(11_000, sent[0]), (11_005, sent[1]), (11_010, sent[2])]);
 }
 
@@ -57,7 +57,8 @@ fn a_lost_message_arrives_after_a_round_trip_and_a_fifth_of_a_second() {
     assert_eq!((effects[0].effect.held, effects[0].effect.dropped), (1, 0));
 }
 
-/// A later message that arrives reveals the gap, so the sender retransmits without waiting for its timer.
+/// When a later message arrives, the receiver detects that an earlier message is missing, so the sender retransmits without waiting
+/// for its timer.
 #[test]
 fn the_next_message_brings_a_lost_one_back_sooner() {
     let mut watched = Watched::new(&scenario());
@@ -110,7 +111,7 @@ fn a_one_way_cut_stops_the_other_direction_when_acknowledgements_are_missing() {
     events.extend(watched.until(500_000));
     let late = watched.tell(P1, B1);
     events.extend(watched.until(5_000_000));
-    // The first message is not delivered twice. Its retransmission after 8 × 202 ms only triggers the acknowledgment.
+    // The first message is not delivered twice. Retransmitting that message after 8 × 202 ms only triggers a TCP acknowledgment.
     let again = 20_000 + 8 * 202_000;
     assert_eq!(deliveries(&events), [(21_000, first), (101_000, in_time), (again + 3_000, late)]);
     assert_eq!(held(&events), [(late, DropReason::Silenced)]);
@@ -153,8 +154,8 @@ fn the_system_gives_up_a_closed_connection_after_a_minute() {
     assert_eq!(drops(&watched.until(110_000_000)), [(lost, DropReason::Cut)]);
 }
 
-/// A client attempts to connect at 0, 1, 2, 3, 4, 5, 7 and 11.3 s. It times out after `socket.connection.setup.timeout.ms`, which
-/// is one second in this profile.
+/// A client attempts to connect at 0, 1, 2, 3, 4, 5, 7 and 11.3 s. The client times out after `socket.connection.setup.timeout.ms`,
+/// which is one second in this test's configuration.
 #[test]
 fn a_connection_comes_about_at_the_next_question_after_a_cut() {
     for (lasts, arrives) in [(900_000, true), (5_000_000, false)] {

@@ -1,4 +1,4 @@
-//! Tests the simulator. `messages` uses state machines that do nothing, and `runs` uses complete runs.
+//! Tests the simulator. The `messages` module uses state machines that do nothing, and the `runs` module runs complete scenarios.
 #![allow(clippy::indexing_slicing, reason = "a test that finds nothing there fails, as it should")]
 
 mod bounds;
@@ -126,7 +126,7 @@ impl Watched {
         Self { world: World::new(scenario, scenario.seed, &[], false), correlation: 0 }
     }
 
-    /// Runs all turns up to the given time and returns their events.
+    /// Runs the simulation up to the given time and returns the emitted events.
     fn until(&mut self, at_us: u64) -> Vec<Event> {
         while let Some(turn) = self.world.begin_by(Instant(at_us)) {
             self.world.end(turn);
@@ -136,7 +136,7 @@ impl Watched {
         events.into_iter().map(|(event, _)| event).collect()
     }
 
-    /// Sends a request outside any turn, and returns the step that identifies the message.
+    /// Sends a request directly, without calling a state machine, and returns the step number that identifies the message.
     fn send(&mut self, from: ProcessId, to: ProcessId) -> Step {
         self.request(from, to, Request::Metadata(MetadataRequest::default()))
     }

@@ -1,4 +1,4 @@
-//! Tests that hosts, forks and clones produce identical runs.
+//! Tests that a simulation run is identical on every simulator backend, and after the simulation is forked or cloned.
 
 use bytes::Bytes;
 use xxhash_rust::xxh64::Xxh64;
@@ -117,7 +117,8 @@ fn every_fault_emits_an_event_when_it_strikes_and_when_it_ends() {
             _ => {}
         }
     }
-    // A broker may still be down at the end of the run only if it lost data or its disk, because it then waits to be fenced.
+    // A broker may still be down at the end of the run only if it lost data or its disk, because such a broker does not restart
+    // until the controller has fenced it.
     for (fault, target) in open {
         let mine = |event: &&Event| Some(event.process) == target && matches!(event.fact, Fact::World(_));
         let last = events.iter().rev().find(mine).map(|event| event.fact.clone());

@@ -1,4 +1,4 @@
-//! Tests that a session and its saved scenario produce the same run.
+//! Tests that a live session and the scenario saved from that session produce the same events.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

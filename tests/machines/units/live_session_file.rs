@@ -19,7 +19,8 @@ use tribunal::time::{Duration, Instant, Timestamp};
 use tribunal::trace::TraceError;
 use xxhash_rust::xxh64::xxh64;
 
-/// An application that writes a record to the first topic every 100 ms. Its clock jumps straight to the time of the next record.
+/// An application that writes a record to the first topic every 100 ms. The application's clock jumps straight to the time of the
+/// next record.
 #[derive(Default)]
 struct Application {
     process: Option<ProcessId>,
@@ -124,7 +125,7 @@ fn a_file_that_is_no_whole_session_is_refused() {
     assert!(matches!(read(&changed(8, 64)), Err(SessionError::OtherFormat { format: 65, .. })));
     assert!(matches!(read(&changed(bytes.len() / 2, 1)), Err(SessionError::Damaged(_))));
 
-    // Test a body that has a valid checksum but is not a valid session.
+    // Test a file body that has a valid checksum but does not contain a valid session.
     let mut head = &bytes[12..];
     String::take(&mut head).expect("the version of the program");
     let (head, body) = bytes[..bytes.len() - 8].split_at(bytes.len() - head.len());

@@ -351,7 +351,7 @@ fn a_renamed_folder_has_its_old_name_again_with_all_that_was_in_it_unless_its_di
     assert_eq!(Disk::folders(&mut synced), [gone]);
 }
 
-/// The simulator protects the disk of the last replica that can become leader, so that disk must show no damage afterward.
+/// The simulator protects the last replica that can become leader by repairing its disk, so a repaired disk must show no damage.
 #[test]
 fn a_disk_that_is_made_whole_holds_what_was_written_whatever_was_done_to_it() {
     let faults = [DiskFault::BitRot, DiskFault::MisdirectedWrite, DiskFault::SyncFailed, DiskFault::SyncLied];
@@ -388,7 +388,8 @@ fn a_disk_that_is_made_whole_keeps_what_was_written_since() {
     assert_eq!(content(&mut disk, SEGMENT), Some(bytes("xyz")));
 }
 
-/// A server that restarted after a power failure has already observed the loss and continued from that state.
+/// Repairing a disk does not restore data lost in a power failure, because the restarted server has already continued without that
+/// data.
 #[test]
 fn what_a_fault_took_is_not_brought_back_once_the_power_has_failed() {
     for luck in 0..20 {

@@ -1,4 +1,4 @@
-//! Tests the view of recorded runs at their key steps.
+//! Tests the cluster state that `View` reconstructs at the important steps of recorded runs.
 
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 

@@ -17,7 +17,8 @@ fn violation(kind: &str) -> FailureKind {
     FailureKind::Violation(kind.to_owned())
 }
 
-/// Returns the check, the seed of the shortest run and the number of seeds for each group of failures.
+/// For each group of failures, returns the failed check's name, the seed of the shortest failing run, and the number of failing
+/// seeds.
 fn groups(batch: &Batch) -> Vec<(&'static str, u64, usize)> {
     batch.kinds().iter().map(|kind| (kind.shortest.check, kind.shortest.seed, kind.count)).collect()
 }

@@ -1,4 +1,4 @@
-//! Tests trials, and scenarios at the limits of the file format.
+//! Tests `Trial`, including scenarios that reach the limits of the file format.
 
 use tribunal::check::Status;
 use tribunal::scenario::Scenario;

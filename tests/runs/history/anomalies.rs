@@ -224,7 +224,7 @@ fn the_order_of_writes_is_a_dependency_only_if_asked_for() {
     let with_order = JudgeOptions { write_order: true };
     assert_eq!(found(&judged(&edn(&interleaved), with_order)), ["G0 1 allowed"]);
 
-    // The second send starts after the first has completed, yet it has the lower offset.
+    // The second send starts after the first send has completed, yet the second send gets the lower offset.
     let turned = ["0 ok send [[:send 0 [1 1]]]", "1 ok send [[:send 0 [0 2]]]", "2 ok poll [[:poll {0 [[0 2] [1 1]]}]]"];
     assert_eq!(found(&judged(&edn(&turned), with_order)), ["G0-realtime 1 allowed"]);
 }
@@ -248,7 +248,7 @@ fn what_retention_removed_is_not_lost() {
     let note = "{:process :nemesis, :type :info, :f :tribunal/removed, :value {0 [[0 1]]}}\n";
     assert_eq!(found(&judged(&(note.to_owned() + &edn(&operations)), JudgeOptions::default())), [""; 0]);
 
-    // With a different range, the record is expected to exist.
+    // If retention removed a different offset range, the missing record is expected to exist.
     let other = note.replace("[0 1]", "[1 2]");
     let history = super::read(&(other + &edn(&operations))).history;
     let judgement = tribunal::history::judge(&history, JudgeOptions::default());

@@ -1,4 +1,4 @@
-//! Tests that the history of a simulated run agrees with that run's checks.
+//! Tests that analyzing a simulated run's Jepsen-format history gives the same results as the run's own checks.
 
 use tribunal::Scenario;
 use tribunal::history::{History, JudgeOptions, Judgement, Validity, judge, record};

@@ -81,8 +81,8 @@ fn an_application_that_dies_between_its_output_and_its_commit_writes_the_same_ag
     assert!(held("processed-at-least-once") && held("no-duplicates"), "it sent them itself");
 }
 
-/// A missing output cannot count as lost while the application is alive. It is lost once the application has crashed and its group
-/// has moved past the input.
+/// A missing output record does not count as lost while the application is still running. The output counts as lost once the
+/// application has crashed and its consumer group has moved past the input record.
 #[test]
 fn an_application_that_cannot_write_goes_on_without_having_processed() {
     let cannot =

@@ -19,13 +19,14 @@ pub const PAYMENTS_0: TopicPartition = TopicPartition { topic: TopicId(2), parti
 /// writes record F at offset 4. Finally, b1 restarts and truncates E.
 pub static LOST_RECORD: LazyLock<Trace> = LazyLock::new(|| run(include_str!("lost-record.toml"), "lost-record.toml"));
 
-/// Controller k1 and broker b1 are partitioned from the rest, and new leaders are elected while both still act as leaders. One of
-/// b3's disks fails. After the partition heals, b1 truncates its log, orders-0 is reassigned from b1 to b4, the `payments` topic is
-/// deleted, b2 shuts down, and k1 is removed from the voters.
+/// Controller k1 and broker b1 are partitioned from the rest of the cluster, and new leaders are elected while k1 and b1 still act
+/// as leaders. One of b3's disks fails. After the network partition heals, b1 truncates its log, and orders-0 is reassigned from b1
+/// to b4. Finally, the `payments` topic is deleted, b2 shuts down, and k1 is removed from the voters.
 pub static TWO_SIDES: LazyLock<Trace> = LazyLock::new(|| run(include_str!("two-sides.toml"), "two-sides.toml"));
 
-/// Consumer c1 owns three partitions and hands one over to c2. Then c2 is paused and removed from the group, so both consumers act
-/// as the owner of orders-2. Finally, c1 crashes. Meanwhile, orders-0 is compacted and the oldest records in orders-1 expire.
+/// Consumer c1 owns three partitions and hands one partition over to c2. Then c2 is paused and removed from the group, so both
+/// consumers act as the owner of orders-2. Finally, c1 crashes. Meanwhile, orders-0 is compacted and the oldest records in orders-1
+/// expire.
 pub static GROUPS: LazyLock<Trace> = LazyLock::new(|| run(include_str!("groups.toml"), "groups.toml"));
 
 /// Normal traffic of 64 records on one partition with three replicas.

@@ -1,4 +1,5 @@
-//! Packs 200 orders and commits after every ten. With the `careless` argument, a failed commit terminates the program.
+//! Processes ("packs") 200 orders and commits offsets after every ten orders. With the `careless` argument, a failed commit
+//! terminates the program.
 
 use std::collections::HashSet;
 use std::error::Error;

@@ -1,4 +1,4 @@
-//! The fixed stock service, which commits orders only after their goods are reserved.
+//! The corrected stock service, which commits an order's offset only after the goods for that order are reserved.
 
 use rdkafka::consumer::{Consumer, StreamConsumer};
 use rdkafka::error::KafkaResult;

@@ -17,7 +17,8 @@ pub async fn pack(servers: String) -> KafkaResult<()> {
         let order = orders.recv().await?;
         let parcel = FutureRecord::to("parcels").key(order.key().unwrap_or_default()).payload("one book");
         producer.send(parcel, std::time::Duration::from_secs(30)).await.map_err(|(error, _)| error)?;
-        // Write the parcel before committing. A crash between the two steps packs the order twice but never loses it.
+        // Write the parcel record before committing the offset. A crash between the two steps causes the order to be packed twice,
+        // but the order is never lost.
         orders.commit_message(&order, CommitMode::Sync)?;
     }
 }

@@ -15,14 +15,15 @@ mod time_and_keys;
 mod transactions;
 mod uses;
 
-/// Ranges of lines to keep. Each range starts at the line that contains the first text and ends at the next line that contains the
-/// second. An empty list keeps all lines. In a text, ` … ` matches anything.
+/// The ranges of output lines to keep, each given as a pair of patterns. A range starts at the line that contains the first pattern
+/// and ends at the next line that contains the second pattern. An empty list keeps all lines. Within a pattern, ` … ` matches any
+/// text.
 pub type Keep = &'static [(&'static str, &'static str)];
 
-/// An output that the book shows.
+/// An excerpt of program output that the book shows.
 #[derive(Clone)]
 pub struct Excerpt {
-    /// The name in the comment above the block.
+    /// The name in the `<!-- shows NAME -->` comment above the excerpt's code block.
     pub file: Cow<'static, str>,
     /// The arguments of `tribunal`, in shell syntax.
     pub command: Cow<'static, str>,

@@ -1,7 +1,8 @@
-//! Tests that each output in the book is shown with the command that prints it.
+//! Tests that each program output in the book is shown with the command that prints it.
 //!
-//! The command must be in the last block of commands above the output, be the command of the previous output, or follow a `$` in
-//! the first line of the output. If that line contains only `$ `, `UPDATE_BOOK=1` fills in the command.
+//! The command may appear in one of three places: in the last block of commands above the output, with the previous output, or
+//! after a `$` on the output's first line. If the first line contains only `$ `, running the tests with `UPDATE_BOOK=1` fills in
+//! the command.
 
 use super::excerpts::Excerpt;
 use super::{excerpts, pages};
@@ -49,7 +50,7 @@ fn every_output_stands_below_the_command_that_prints_it() {
                 }
                 continue;
             };
-            // A frame of the terminal UI includes its command, and source code has no command.
+            // A screenshot of the terminal UI already includes its command, and a source code listing has no command.
             if let Some(excerpt) = excerpts.iter().find(|excerpt| excerpt.file == shown && !shown.starts_with("watch ")) {
                 let command = typed(excerpt);
                 let has_prompt = block.first().is_some_and(|first| *first == prompt(excerpt));

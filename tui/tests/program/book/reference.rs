@@ -27,7 +27,7 @@ fn the_page_of_commands_has_every_command_and_option() {
 fn rows_below(command: &[&str]) -> String {
     let mut rows = String::new();
     let list = help(command);
-    // The program's help has a list for each task, and a command's help has at most one list.
+    // The top-level help lists the commands in several groups, whereas a command's own help has at most one list of subcommands.
     let is_list = |part: &&str| if command.is_empty() { part.contains(":\n  ") } else { part.starts_with("Commands:") };
     let lists = list.split("\n\n").take_while(|part| !part.starts_with("Options:")).filter(is_list);
     for line in lists.flat_map(|part| part.lines().skip(1)) {
