@@ -46,8 +46,8 @@ pub struct Client<C: ClientContext = DefaultClientContext> {
 /// Returns the error that is reported when a client is created outside a simulated service, where there is no cluster to connect
 /// to.
 pub(crate) fn no_service() -> KafkaError {
-    let why = "there is no simulated service here: run this function with `tribunal::service`, or build without the \
-         `simulation` feature";
+    let why = "this code is not running in a simulated service: run it with `tribunal::service`, or build without the \
+     `simulation` feature";
     KafkaError::ClientCreation(why.to_owned())
 }
 

@@ -11,7 +11,7 @@ use tribunal::ids::BrokerId;
 pub enum AddressError {
     #[error("`{host}` is not an address of this machine: {why}")]
     Unresolved { host: String, why: String },
-    #[error("{brokers} brokers starting at port {port} would need ports above 65535")]
+    #[error("cannot assign ports to {brokers} brokers starting at port {port}, because the highest valid port is 65535")]
     TooFewPorts { port: u16, brokers: u16 },
     #[error(
         "got {given} addresses for {brokers} brokers: specify either the first broker's address or one address per \

@@ -118,7 +118,7 @@ impl Guide {
             if until <= *asked_at {
                 let by = question.by.map_or_else(String::new, |by| format!(" ({})", seconds(by)));
                 notes.push(format!(
-                    "line {}: in this run, the guide stop is reached after the time that it asks about{by}",
+                    "line {}: in this run, the guide stop is reached after the time that its question asks about{by}",
                     spec.line
                 ));
                 continue;

@@ -174,7 +174,7 @@ impl Live {
     /// Panics if the session was not created by [`Live::start_cluster`].
     pub fn record_session(&mut self, file: &Path) -> Result<(), String> {
         let mut writer = SessionWriter::create(file).map_err(|why| unwritable(file, &why))?;
-        let early = self.early.as_ref().expect("recording starts before the gate is opened");
+        let early = self.early.as_ref().expect("recording must start before `Live::open` is called");
         early.iter().for_each(|(event, _)| writer.observe(event));
         writer.take(&mut self.world);
         self.writer = Some(writer);

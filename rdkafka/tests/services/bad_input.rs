@@ -99,7 +99,7 @@ fn a_client_in_another_thread_is_refused() {
         tokio::task::spawn_blocking(create).await.expect("it does not panic")
     };
     let batch = service("shop", creates_it_there).run_seeds(&calm(), 0..1);
-    assert!(only(&batch.failures).contains("there is no simulated service here"), "{:?}", batch.failures);
+    assert!(only(&batch.failures).contains("this code is not running in a simulated service"), "{:?}", batch.failures);
 
     let takes_it_there = async |_: Env| {
         let producer: FutureProducer = ClientConfig::new().create().expect("it is right");

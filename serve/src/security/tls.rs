@@ -221,8 +221,8 @@ pub(crate) fn explain(error: &io::Error) -> Option<String> {
         Error::AlertReceived(Alert::CertificateExpired) => "rejected the broker's certificate because it has expired".to_owned(),
         Error::AlertReceived(alert) => {
             format!(
-                "rejected the broker's certificate ({alert:?}): check that the certificate is valid and that ca.pem is from \
-             the current run"
+                "rejected the broker's certificate ({alert:?}): check that the certificate is valid and that ca.pem was \
+                 written when this cluster last started"
             )
         }
         other => format!("failed with a TLS error: {other}"),

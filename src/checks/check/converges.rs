@@ -43,9 +43,9 @@ fn is_refusal(fact: &Fact) -> bool {
 impl Check for Converges {
     const CLAIM: Claim = Claim {
         name: "converges",
-        sentence: "The cluster and its clients recover within heal-time after the last fault ends.",
+        sentence: "The cluster and its clients recover within `heal-time` after the last fault ends.",
         needs: "evaluations after a quiet period",
-        unexercised: "the run ended before the cluster had been quiet for heal-time",
+        unexercised: "the run ended before the cluster had been free of disruptions for `heal-time`",
         advisory: false,
     };
 
@@ -75,7 +75,7 @@ impl Check for Converges {
             }
             ObservedChange::AssignmentChanged { group } => {
                 let detail =
-                    format!("group {group} received a new assignment, although nothing had changed since it became stable");
+                    format!("group {group} received a new assignment, although nothing had changed since the group became stable");
                 self.finding.violate(ctx, ViolationKind("needless-rebalance"), None, detail);
             }
             _ => {}

@@ -105,12 +105,12 @@ impl Promises {
         if self.unclean_leader_election {
             return ClaimPromise::when(false, "unclean.leader.election.enable=true");
         }
-        ClaimPromise::when(!self.copies_unbounded, "min.insync.replicas or more replicas may lose data on disk at the same time")
+        ClaimPromise::when(!self.copies_unbounded, "at least min.insync.replicas replicas may lose data on disk at the same time")
     }
 
     /// Returns whether records committed by the metadata quorum are guaranteed to survive.
     pub(super) fn quorum_keeps(&self) -> ClaimPromise {
-        ClaimPromise::when(!self.voters_unbounded, "half of the voters or more may lose data on disk")
+        ClaimPromise::when(!self.voters_unbounded, "at least half of the quorum voters may lose data on disk")
     }
 
     /// Returns the processing guarantees of this consumer's application, or `None` if it provides none or has no group.

@@ -156,7 +156,7 @@ marks! {
                 if before.has_higher_watermark_elsewhere(event.process, *partition, *high_watermark),
         "leader-alone" as "new-leader-is-only-isr-member" "A new leader is the only member of the ISR."
             ReplicaFact::BecameLeader { isr, .. } if isr.len() == 1,
-        "leader-after-itself" as "same-leader-in-new-epoch" "A broker remains the leader in a new leader epoch."
+        "leader-after-itself" as "same-leader-in-new-epoch" "A broker remains a partition's leader when the leader epoch changes."
             ReplicaFact::BecameLeader { partition, .. } if before.leads(event.process, *partition),
         "follower-without-leader" "A replica learns that its partition has no leader."
             ReplicaFact::BecameFollower { leader: None, .. },
@@ -191,7 +191,7 @@ marks! {
         "too-few-after-append" as "not-enough-replicas-after-append"
             "The ISR shrinks below min.insync.replicas after a write is appended but before it is acknowledged."
             ReplicaFact::RequestRefused { code: ErrorCode::NotEnoughReplicasAfterAppend, .. },
-        "write-not-replicated-in-time" as "replication-timeout" "An acks=all write times out before every in-sync replica has it."
+        "write-not-replicated-in-time" as "replication-timeout" "An acks=all write times out before it is fully replicated."
             ReplicaFact::RequestRefused { api: ApiKey::Produce, code: ErrorCode::RequestTimedOut, .. },
         "fetch-out-of-range" "A consumer or follower fetches an offset that is outside the leader's log."
             ReplicaFact::RequestRefused { api: ApiKey::Fetch, code: ErrorCode::OffsetOutOfRange, .. },
@@ -295,7 +295,7 @@ marks! {
     }
     fault: Fault {
         "last-copy-spared" as "last-in-sync-replica-protected"
-            "A random fault leaves a disk intact because the disk holds the last in-sync replica."
+            "A random fault is not allowed to destroy a disk, because the disk holds the last in-sync replica."
             FaultFact::FaultSpared { .. },
         "leader-cut-off" as "leader-link-failure" "The network link from a partition leader to another broker fails."
             FaultFact::LinkCut { from, to, .. } if before.leads_any(*from) && matches!(to, ProcessId::Broker(_)),
@@ -334,7 +334,8 @@ marks! {
             ClientFact::MembershipLost { .. },
         "partitions-lost" "A consumer loses its partitions, which other members may already own."
             ClientFact::PartitionsLost { partitions, .. } if !partitions.is_empty(),
-        "partition-claimed-twice" "A consumer is assigned a partition that is still claimed by a consumer that missed a rebalance."
+        "partition-claimed-twice" "A consumer is assigned a partition while another consumer, which missed a rebalance, still acts as its \
+         owner."
             ClientFact::PartitionsAssigned { group, partitions, .. } if before.has_other_owner(event.process, group, partitions),
         "poll-overdue" as "max-poll-interval-exceeded" "A consumer does not poll within max.poll.interval.ms."
             ClientFact::PollOverdue { .. },
@@ -384,13 +385,13 @@ marks! {
             WorldFact::DiskCorrupted { .. },
     }
     groups: Group {
-        "groups-move" as "group-coordinator-failover" "A group coordinator takes over existing groups."
+        "groups-move" as "group-coordinator-failover" "A group coordinator takes over existing consumer groups from another broker."
             GroupFact::CoordinatorLoaded { groups, .. } if *groups > 0,
         "groups-move-in-rebalance" as "coordinator-failover-during-rebalance"
             "A group coordinator takes over while a group is rebalancing."
             GroupFact::CoordinatorLoading { .. } if before.has_rebalance(),
         "two-coordinators" as "overlapping-group-coordinators"
-            "A group coordinator starts before the previous coordinator has stopped."
+            "A new group coordinator takes over while the previous coordinator is still active."
             GroupFact::CoordinatorLoading { partition, .. } if before.has_other_coordinator(event.process, *partition),
         "rebalance-begins-again" as "rebalance-restarts" "A new rebalance begins before the previous rebalance has completed."
             GroupFact::GroupStateChanged { group, state: GroupState::PreparingRebalance, .. }

@@ -186,7 +186,7 @@ impl Recorder<'_> {
         let expects = |checks: &[&str]| checks.iter().any(|check| named.contains(*check));
         let lossy = match (unclean_leader_election, copies_unbounded) {
             (true, _) => Some("unclean.leader.election.enable=true: committed records may be lost"),
-            (_, true) => Some("disk faults destroy min.insync.replicas or more replicas at the same time"),
+            (_, true) => Some("disk faults destroy at least min.insync.replicas replicas at the same time"),
             _ => None,
         };
         let is_loss_told = expects(&["acks-all-durable", "committed-kept", "any-ack-durable"]);

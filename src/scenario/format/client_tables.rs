@@ -39,8 +39,8 @@ pub(in crate::scenario) const PRODUCER: TableSpec = TableSpec {
 
 pub(in crate::scenario) const TRANSACTIONS: TableSpec = TableSpec {
     title: "`transactions`",
-    doc: "The settings for automatic transactions. The application aborts a transaction after an error, and replaces a \
-     producer that was fenced.",
+    doc: "The settings for automatic transactions. The application aborts a transaction after an error, and creates a \
+     new producer if the current producer is fenced.",
     keys: &[
         may("every", Shape::Time, "The time after which a transaction is committed. Default: 100ms."),
         may(
@@ -54,8 +54,8 @@ pub(in crate::scenario) const TRANSACTIONS: TableSpec = TableSpec {
 
 pub(in crate::scenario) const TRANSACTION_COMMAND: TableSpec = TableSpec {
     title: "a producer's `do` entry",
-    doc: "One call to the transaction API. Calls and sends execute sequentially. If they are scheduled for the same \
-     time, `init` and `begin` run before the sends, and the other calls run after them.",
+    doc: "One call to the transaction API. Calls and sends execute sequentially. If calls and sends are scheduled for \
+     the same time, `init` and `begin` run before the sends, and the other calls run after the sends.",
     keys: &[
         must("at", Shape::Time, "The time of the call."),
         must(
@@ -109,14 +109,14 @@ pub(in crate::scenario) const LOAD: TableSpec = TableSpec {
         may("from", Shape::Time, "The time at which the load starts. Default: 0s."),
         may("until", Shape::Time, "The time at which the load ends. Default: the end of the run."),
         must("rate", Shape::Rate, "The average number of records per second, which may be less than 1."),
-        may("keys", Shape::Whole(0, KEYS_MAX), "The number of distinct keys, or 0 to send records without keys. Default: 16."),
+        may("keys", Shape::Whole(0, KEYS_MAX), "The number of distinct record keys, or 0 to send records without keys. Default: 16."),
         may("value-bytes", Shape::Whole(0, 1_048_576), "The minimum size of a value in bytes. Default: 0."),
         may("tombstones", Shape::Whole(0, 1_000), "The number of tombstones per thousand records. Default: 0."),
         may(
             "timestamps",
             Shape::Either(&[Shape::Shift, Shape::Pair(&Shape::Shift)]),
-            "The offset of each record's CreateTime from its send time, given as one value such as \"-2h\" or as a range. \
-             Default: the producer's clock.",
+            "The time difference between each record's CreateTime and its send time, given as one value such as \"-2h\" \
+             or as a range. Default: CreateTime comes from the producer's clock.",
         ),
     ],
 };
@@ -165,7 +165,7 @@ pub(in crate::scenario) const CONSUMER: TableSpec = TableSpec {
 pub(in crate::scenario) const SERVICE: TableSpec = TableSpec {
     title: "[[services]]",
     doc: "A custom program that a Rust test runs in this cluster (see `tribunal::service`). Outside such a test, the \
-     process does nothing.",
+     service does nothing.",
     keys: &[
         must("id", NAME, "The service's name. Faults can target a service like any other process."),
         CLIENT_USER,
@@ -184,10 +184,11 @@ pub(in crate::scenario) const PROCESSING: TableSpec = TableSpec {
         may(
             "commit",
             Shape::Words(COMMITS),
-            "The commit strategy. With `auto`, the consumer commits every auto.commit.interval.ms. With `before` or \
-             `after`, the application commits before or after processing the records of each poll, and `after-async` does \
-             not wait for the response. `each` commits after every record, `never` does not commit, and `transaction` \
-             commits the offsets and output records of each poll in one transaction. Default: `auto`.",
+            "The offset commit strategy. With `auto`, the consumer commits every auto.commit.interval.ms. With `before` \
+             or `after`, the application commits before or after processing the records of each poll. `after-async` is \
+             like `after` but does not wait for the response. `each` commits after every record, and `never` does not \
+             commit. `transaction` commits the offsets and output records of each poll in one transaction. Default: \
+             `auto`.",
         ),
         may("writes", Shape::Table(&WRITES), "The output records that the application produces. Default: none."),
         may(
@@ -206,8 +207,8 @@ pub(in crate::scenario) const PROCESSING: TableSpec = TableSpec {
 
 pub(in crate::scenario) const WRITES: TableSpec = TableSpec {
     title: "`writes`",
-    doc: "The output records of an application. Each output record has the key of its input record, and a value made \
-     up of the input's value, partition and offset.",
+    doc: "The output records of an application. Each output record has the same key as its input record. The output \
+     value combines the input record's value, partition and offset.",
     keys: &[
         must("topic", Shape::Text, "The output topic, or a single partition such as too-hot-0."),
         may(

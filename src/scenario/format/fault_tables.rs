@@ -10,27 +10,27 @@ pub(in crate::scenario) const TIMES_MAX: i64 = 1_000_000;
 
 pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
     title: "[[faults]]",
-    doc: "A fault, which consists of a trigger, exactly one action and an optional end.",
+    doc: "A fault, which consists of a trigger, exactly one action and an optional duration.",
     keys: &[
         may("at", Shape::Time, "The time at which the fault fires."),
         may("after", Shape::Text, crate::scenario::reader::trigger::FORMS),
         may("delay-after", Shape::Time, "The delay between the `after` event and the fault. Default: 0s."),
-        may("crash", Shape::Side, "Kills these processes. All written data survives."),
+        may("crash", Shape::Side, "Kills these processes. Data that they have already written to disk is not lost."),
         may("power-off", Shape::Side, "Powers off these servers. Data that was not synced is lost."),
         may("replace-disk", Shape::Side, "Powers off these servers and replaces their disks."),
         may("shutdown", Shape::Side, "Starts a controlled shutdown of these servers, or closes these consumers."),
         may(
             "restart-after",
             Shape::Time,
-            "The delay between a process stopping and its restart. Default: the process is never restarted.",
+            "The time to wait before restarting a stopped process. Default: the process is never restarted.",
         ),
         may("rolling-restart", Shape::Truth, "Restarts all servers one at a time, using controlled shutdowns."),
         may("pause-between", Shape::Time, "The delay between servers in a rolling restart. Default: 0s."),
         may("restart", Shape::Side, "Restarts these processes if they are down."),
         may("pause", Shape::Side, "Pauses these processes."),
         may("resume-after", Shape::Time, "The time after which the paused processes resume."),
-        may("cut", Shape::Pair(&Shape::Side), "Creates a network partition that drops all messages between two sides."),
-        may("one-way", Shape::Truth, "Whether to drop only the messages from the first side to the second side. Default: false."),
+        may("cut", Shape::Pair(&Shape::Side), "Creates a network partition that drops all messages between two sets of processes."),
+        may("one-way", Shape::Truth, "Whether `cut` drops only the messages from the first set of processes to the second set. Default: false."),
         may(
             "flap-every",
             Shape::Time,
@@ -59,14 +59,14 @@ pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
         may(
             "renew-certificate",
             Shape::Text,
-            "Issues new certificates that are valid from the time of the fault. The value has the same syntax as `of` in \
-             [[certificates]].",
+            "Issues new certificates that are valid from the time of the fault. The value names the certificate holders, \
+             in the same syntax as the `of` key in [[certificates]].",
         ),
         may(
             "heal-after",
             Shape::Time,
-            "The duration of a cut, loss, delay, duplication or clock drift, or of a disk, response, permission or \
-             password fault.",
+            "The duration of the fault. This key applies to network partitions, message loss, delay and duplication, and \
+             clock drift, and to disk, response, permission and password faults.",
         ),
         may("heal", Shape::Words(&["never"]), "Declares that the fault or pause never ends."),
     ],
@@ -74,7 +74,7 @@ pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
 
 pub(in crate::scenario) const SHARE: TableSpec = TableSpec {
     title: "`loss` or `duplicate`",
-    doc: "Selects the messages from one side to the other, and the percentage of them that the fault affects.",
+    doc: "Selects messages by sender and receiver, and sets the percentage of those messages that the fault affects.",
     keys: &[
         must("from", Shape::Side, "The processes that send the messages."),
         must("to", Shape::Side, "The processes that receive the messages."),
@@ -86,7 +86,7 @@ pub(in crate::scenario) const SHARE: TableSpec = TableSpec {
 
 pub(in crate::scenario) const SLOW: TableSpec = TableSpec {
     title: "`delay`",
-    doc: "Selects the messages from one side to the other, and sets their delay.",
+    doc: "Selects messages by sender and receiver, and sets the delay for those messages.",
     keys: &[
         must("from", Shape::Side, "The processes that send the messages."),
         must("to", Shape::Side, "The processes that receive the messages."),
@@ -141,7 +141,7 @@ pub(in crate::scenario) const DISK_FAULT: TableSpec = TableSpec {
 
 pub(in crate::scenario) const LOSE_FILE: TableSpec = TableSpec {
     title: "`lose-file`",
-    doc: "Files that are missing when their server restarts.",
+    doc: "The files to delete from a server's disk before the server restarts.",
     keys: &[must("of", Shape::Target, "The server that loses the files."), must("file", Shape::Text, FILE_FORM)],
 };
 
@@ -161,16 +161,16 @@ pub(in crate::scenario) const CHAOS: TableSpec = TableSpec {
         may(
             "protect",
             Shape::Words(&["last-copy", "none"]),
-            "The disks to protect from data loss. \"last-copy\" protects any disk that holds the last in-sync replica of \
-             a partition. \"none\" protects such a disk only if the partition has several replicas. Default: \
-             \"last-copy\".",
+            "The disks to protect from data loss. With \"last-copy\", random faults never destroy a disk that holds the \
+             last in-sync replica of a partition. With \"none\", that protection applies only to partitions that have \
+             several replicas. Default: \"last-copy\".",
         )
         .formerly("spare"),
         may(
             "swarm",
             Shape::Truth,
-            "Whether each seed omits some kinds of fault and some clients (swarm testing). Such runs reach a wider range \
-             of states. Default: false.",
+            "Whether to disable a different random subset of the fault kinds and clients for each seed (swarm testing). \
+             Swarm testing reaches a wider range of states. Default: false.",
         ),
     ],
 };
@@ -181,6 +181,7 @@ pub(in crate::scenario) const CHOICE: TableSpec = TableSpec {
     keys: &[must(
         "pin",
         Shape::Text,
-        "The choice and its outcome in the syntax of --choose, such as \"loss b2->b3 fetch-response #17 = drop\".",
+        "A random choice and its fixed outcome, such as \"loss b2->b3 fetch-response #17 = drop\". The syntax is the \
+         same as for --choose.",
     )],
 };

@@ -55,11 +55,11 @@ pub(in crate::scenario) fn check(root: &ReadTable<'_>, scenario: &Scenario) -> R
         bytes = bytes.saturating_add(sent.saturating_mul(u64::from(load.value_bytes)).saturating_mul(copies));
     }
     if records > RECORDS_MAX {
-        let what = format!("the loads would send {records} records, but the limit is 10,000,000");
+        let what = format!("the producers' `load` settings would send {records} records, but the limit is 10,000,000");
         return refuse("producers", what, "reduce a `rate`, or choose an earlier `until`");
     }
     if bytes > BYTES_MAX {
-        let what = format!("the loads would write {} MiB across all replicas, but the limit is 4,096 MiB", bytes >> 20);
+        let what = format!("the producers' `load` settings would write {} MiB across all replicas, but the limit is 4,096 MiB", bytes >> 20);
         return refuse("producers", what, "reduce `value-bytes`, or send fewer records");
     }
     Ok(())

@@ -5,24 +5,24 @@ use crate::scenario::format::tables::NAME;
 
 pub(in crate::scenario) const REGION: TableSpec = TableSpec {
     title: "[[regions]]",
-    doc: "A group of servers and clients that are located close together. The region's name is their rack, and faults \
-     can use it as a target.",
+    doc: "A group of servers and clients that are located close together. The region's name serves as their rack name \
+     and can be used as a fault target.",
     keys: &[
         must("name", NAME, "The region's name, such as west."),
         must("machines", Shape::List(&Shape::Text), "The servers and clients in the region, such as [\"b1\", \"k1\", \"shop\"]."),
         may(
             "distance",
             Shape::Times,
-            "The round-trip time to each other region, as measured by ping, such as { east = \"70ms\" }. Only one region \
-             of each pair needs to specify it.",
+            "The round-trip (ping) time to each other region, such as { east = \"70ms\" }. For each pair of regions, only \
+             one region needs to specify the time.",
         ),
     ],
 };
 
 pub(in crate::scenario) const LINE: TableSpec = TableSpec {
     title: "[line]",
-    doc: "The link to the other cluster in `tribunal serve west.toml east.toml`. Faults can use both cluster names as \
-     targets.",
+    doc: "The network link to the other cluster when two clusters run together, as in `tribunal serve west.toml \
+     east.toml`. Faults can use both cluster names as targets.",
     keys: &[
         must("to", NAME, "The name of the other cluster."),
         may(

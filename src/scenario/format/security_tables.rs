@@ -44,8 +44,8 @@ pub(in crate::scenario) const CERTIFICATE: TableSpec = TableSpec {
         must(
             "of",
             Shape::Text,
-            "The certificate's holder: a server, `brokers`, `controllers`, `servers` or a user. A user with a certificate \
-         uses it to authenticate.",
+            "The certificate's holder: a server, `brokers`, `controllers`, `servers` or a user. A user who has a \
+             certificate authenticates with that certificate.",
         ),
         may("from", Shape::Shift, "The start of the validity period, relative to the start of the run. Default: \"-365d\"."),
         may("until", Shape::Shift, "The end of the validity period, relative to the start of the run. Default: \"365d\"."),

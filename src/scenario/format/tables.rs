@@ -27,12 +27,12 @@ pub(in crate::scenario) const VARY: TableSpec = TableSpec {
     title: "[[vary]]",
     doc: "A setting whose value is chosen randomly for each seed.",
     keys: &[
-        must("setting", Shape::Text, "The name of the setting in the syntax of --set, such as `producer.p1.acks`."),
+        must("setting", Shape::Text, "The name of the setting, such as `producer.p1.acks`. The names are the same as for --set."),
         must(
             "values",
             Shape::List(&VALUE),
-            "The values to choose from. The setting is skipped if the chosen value conflicts with an earlier random \
-         setting.",
+            "The values to choose from. The setting is skipped if the chosen value conflicts with the value chosen for an \
+             earlier [[vary]] entry.",
         ),
     ],
 };
@@ -48,7 +48,7 @@ pub(in crate::scenario) const SCENARIO: TableSpec = TableSpec {
             "edition",
             Shape::Whole(1, EDITION_MAX),
             "The edition of the file format. In edition 2, producers are idempotent by default, as in Kafka. In edition \
-             1, the default for older files, they must enable idempotence explicitly.",
+             1, which is the default for older files, producers must enable idempotence explicitly.",
         ),
         may("kind", Shape::Words(crate::scenario::KINDS), "The purpose of the scenario. Default: `story`."),
         may("story", Shape::Text, "A description of what happens, in one or two sentences."),
@@ -59,14 +59,14 @@ pub(in crate::scenario) const SCENARIO: TableSpec = TableSpec {
         may(
             "profile",
             Shape::Words(&["fast", "kafka"]),
-            "The set of default configuration values. `fast` divides timeouts and intervals by ten and uses tiny \
-             segments, and `kafka` uses Kafka's defaults. Default: `fast`.",
+            "The set of default configuration values. The `fast` profile divides timeouts and intervals by ten and uses \
+             tiny log segments. The `kafka` profile uses Kafka's defaults. Default: `fast`.",
         ),
         may(
             "randomness",
             Shape::Words(&["seeded", "none"]),
-            "The source of random choices. `seeded` derives them from the seed, and `none` gives every unpinned choice \
-             its harmless outcome. Default: `seeded`.",
+            "The source of random choices. With `seeded`, the outcomes are derived from the seed. With `none`, every \
+             choice that is not fixed in [[choices]] has its default outcome, which causes no fault. Default: `seeded`.",
         )
         .formerly("luck"),
         may(
@@ -94,13 +94,13 @@ pub(in crate::scenario) const SCENARIO: TableSpec = TableSpec {
         may("chaos", Shape::Table(&CHAOS), "Random faults."),
         may("choices", Shape::Tables(&CHOICE), "Random choices with a fixed outcome."),
         may("vary", Shape::Tables(&VARY), "Settings whose values are chosen randomly for each seed."),
-        may("expect", Shape::Table(&EXPECT), "The expected result with the settings in the file."),
+        may("expect", Shape::Table(&EXPECT), "The expected result when the scenario runs without any setting overrides."),
         may(
             "rules",
             Shape::Tables(&RULE),
             "Alternative versions of the scenario, each with different settings and its own expected result.",
         ),
-        may("guide", Shape::Tables(&GUIDE), "The stops of the lesson's guide."),
+        may("guide", Shape::Tables(&GUIDE), "The points at which the lesson's guide pauses the run to show an explanation or a question."),
     ],
 };
 
@@ -182,8 +182,8 @@ pub(in crate::scenario) const BETWEEN: TableSpec = TableSpec {
 
 pub(in crate::scenario) const DISK: TableSpec = TableSpec {
     title: "[disk]",
-    doc: "The latency of disk operations. Each operation has a minimum and a maximum, and a fixed value for \
-     `randomness = \"none\"`.",
+    doc: "The latency of disk operations. Each kind of operation has a minimum and a maximum latency, and a fixed \
+     latency that is used when `randomness = \"none\"`.",
     keys: &[
         may("write", TIMES, "The latency range of an append, truncate, rename or delete operation. Default: [\"5us\", \"20us\"]."),
         may("write-quiet", Shape::Time, "The write latency with `randomness = \"none\"`. Default: 10us."),

@@ -116,7 +116,7 @@ impl Clients<'_, '_> {
         let target = over.get("topic", |item| scope.topic_or_partition(item))?;
         let above = over.get("above", |item| item.whole(i64::MIN, i64::MAX))?;
         let Some((topic, partition)) = target else {
-            let given = own.first().or(of_producer.first()).expect("there is a setting if there is no table");
+            let given = own.first().or(of_producer.first()).expect("a `writes` setting must exist if the `writes` table is missing");
             let wrong = given.bad_key("`writes` requires a topic");
             return Err(wrong.help(format!("also set `{WRITING}topic`")));
         };
@@ -239,7 +239,7 @@ fn load(item: Option<&KeyItem<'_>>, settings: &[Given<'_>], scope: &NamesInScope
     let over = TableOverlay::new(&LOAD, table.as_ref(), "load.", settings)?;
     let wrong = |why: &str| match (settings.first(), item) {
         (Some(given), _) => given.bad_key(why),
-        (None, item) => item.expect("there is a table if there is no setting").bad(why),
+        (None, item) => item.expect("the `load` table must exist if there is no `load` setting").bad(why),
     };
     let Some(rate) = over.get("rate", rate)? else {
         return if settings.is_empty() { Ok(None) } else { Err(wrong("`load` requires `rate`").help("also set `load.rate`")) };

@@ -17,15 +17,16 @@ use crate::time::Duration;
 
 pub(in crate::scenario) const GUIDE: TableSpec = TableSpec {
     title: "[[guide]]",
-    doc: "A stop in the lesson's guide, with a text and an optional question about what happens next.",
+    doc: "A point at which the lesson's guide pauses the run to show an explanation and, optionally, a question about \
+     what happens next.",
     keys: &[
-        may("at", Shape::Time, "The time at which the guide stops."),
+        may("at", Shape::Time, "The time at which the guide pauses the run."),
         may("after", Shape::Text, trigger::FORMS),
-        must("text", Shape::Text, "The text to show at this stop."),
+        must("text", Shape::Text, "The text to show when the guide pauses the run."),
         may("ask", Shape::Text, measure::FORMS),
         may("by", Shape::Time, "The time that the question asks about. Default: the end of the run."),
         may("question", Shape::Text, "Custom wording for the question."),
-        may("try", Shape::Settings, "Settings, in the syntax of --set, that lead to a different answer."),
+        may("try", Shape::Settings, "Settings that lead to a different answer to the question, in the same syntax as --set."),
     ],
 };
 

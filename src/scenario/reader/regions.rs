@@ -80,8 +80,8 @@ pub(in crate::scenario) fn place_name(item: &KeyItem<'_>, what: &str) -> Read<St
     if !name.starts_with(|letter: char| letter.is_ascii_alphabetic()) || !name.chars().all(is_legal) || name.len() > NAME_MAX {
         let wrong = item.bad(format!("`{name}` is not a valid {what} name"));
         return Err(wrong.help(format!(
-            "a name starts with a letter, followed by letters, digits, `_` or `-`, and has at most {NAME_MAX} characters, \
-         such as west or eu-1"
+            "a name such as west or eu-1 starts with a letter, contains only letters, digits, `_` and `-`, and has at \
+             most {NAME_MAX} characters"
         )));
     }
     if is_reserved(name) || is_like_server(name) {
@@ -213,8 +213,8 @@ fn check_other(own: &str, entry: &TableEntry<'_>, geography: &Geography) -> Read
     Err(wrong.help(match nearest(other, others) {
         Some(near) => format!("did you mean `{near}`?"),
         None => format!(
-            "add a [[regions]] table with name = \"{other}\" and its `machines`, or if it is another cluster, serve both \
-             with `tribunal serve {own}.toml {other}.toml`"
+            "add a [[regions]] table with name = \"{other}\" and its `machines`; if `{other}` is another cluster, run \
+             both clusters with `tribunal serve {own}.toml {other}.toml`"
         ),
     }))
 }

@@ -162,8 +162,9 @@ impl NamesInScope {
             let number: u32 = number.parse().ok()?;
             let (topic, _) = self.topics.iter().find(|(other, count)| other == topic && number < *count)?;
             Some(format!(
-                "`{name}` is both a topic and partition {number} of `{topic}`: producers use the topic, and all other \
-                 references use the partition (the topic's own partitions are `{name}-0` and so on)"
+                "`{name}` is both a topic name and partition {number} of `{topic}`: in a producer, the name refers to the \
+                 topic, and everywhere else it refers to the partition (the partitions of topic `{name}` are `{name}-0` and \
+                 so on)"
             ))
         };
         self.topics.iter().filter_map(note).collect()

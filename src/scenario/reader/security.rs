@@ -75,8 +75,8 @@ fn user_name<'n>(item: &KeyItem<'_>, name: &'n str) -> Read<&'n str> {
     }
     let wrong = item.bad(format!("`{name}` is not a valid user name"));
     Err(wrong.help(format!(
-        "a name starts with a letter, followed by letters, digits, `_`, `-` or `.`, has at most {NAME_MAX} characters \
-     and omits the `User:` prefix"
+        "a user name starts with a letter, contains only letters, digits, `_`, `-` and `.`, and has at most \
+         {NAME_MAX} characters; omit the `User:` prefix"
     )))
 }
 

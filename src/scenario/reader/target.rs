@@ -48,7 +48,7 @@ pub(in crate::scenario) fn target(scope: &NamesInScope, item: &KeyItem<'_>, want
     };
     let wrong = match (wanted, &target) {
         (AllowedTargets::Named | AllowedTargets::Down, Target::Role(_)) => {
-            Some((format!("`{text}` is a role, but a process that is down has no role"), "use the name of the process"))
+            Some((format!("`{text}` is a role, and a role cannot select a process that is down"), "use the name of the process"))
         }
         (AllowedTargets::One, Target::Role(role)) if role.is_of_several() => Some((
             format!("`{}` must be a single process, but `{text}` may select several", item.key),

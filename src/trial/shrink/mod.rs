@@ -441,7 +441,7 @@ impl Search<'_> {
     fn finish(self, before: u64) -> Shrunk {
         let size = self.size();
         let mut draft = self.best;
-        let scenario = draft.read().expect("the best draft has already been parsed and run");
+        let scenario = draft.read().expect("the smallest failing scenario has already been parsed and run");
         let ran = run(&scenario, scenario.seed, self.goal, u64::MAX).expect("no run can exceed u64::MAX events");
         let story = match self.goal {
             Goal::Violated(name) => ran.checks.iter().find(|check| check.name == name).map(|check| check.detail.clone()),

@@ -85,7 +85,7 @@ pub fn shrink_by(scenario: &Scenario, seed: u64, events_max: u64, test: &Test<'_
     search.go();
     let size = search.size();
     let mut draft = search.best;
-    let scenario = draft.read().expect("the best draft has already been parsed and run");
+    let scenario = draft.read().expect("the smallest failing scenario has already been parsed and run");
     draft.0.insert("story".to_owned(), Value::String(test(&scenario).detail));
     // The failure message may exceed the limits for a scenario description. In that case, keep the scenario without a description.
     let scenario = draft.read().unwrap_or(scenario);

@@ -51,7 +51,7 @@ fn scenarios_beyond_the_limits_are_refused() {
 #[test]
 fn a_topic_with_the_name_of_a_partition_gives_a_warning() {
     let scenario = read("[[topics]]\nname = \"orders-0\"\n").expect("Kafka takes both");
-    assert!(scenario.notes.iter().any(|note| note.contains("`orders-0` is both a topic and partition 0 of `orders`")));
+    assert!(scenario.notes.iter().any(|note| note.contains("`orders-0` is both a topic name and partition 0 of `orders`")));
     assert_eq!(read("[[topics]]\nname = \"orders-7\"\n").expect("it is valid").notes, Vec::<String>::new());
 }
 

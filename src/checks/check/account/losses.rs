@@ -341,7 +341,7 @@ impl Occasions {
             why.push_str(&format!("; the same happened on {} at {}", names.process(cause.by), cause.at));
         }
         if causes.len() > Self::NAMED_MAX {
-            why.push_str(&format!("; and on {} more", causes.len() - Self::NAMED_MAX));
+            why.push_str(&format!("; and on {} more of the servers", causes.len() - Self::NAMED_MAX));
         }
         Missing { records: self.records, why }
     }

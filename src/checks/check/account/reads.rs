@@ -374,7 +374,7 @@ impl ReaderProgress {
                 let why = match gap.why {
                     PositionReason::Reset => "the position was out of range, so auto.offset.reset applied",
                     PositionReason::NoCommit => "the group had no committed offset, so auto.offset.reset applied",
-                    PositionReason::Committed => "the committed offset was already further ahead",
+                    PositionReason::Committed => "the group's committed offset was already past those records",
                     _ => "the log was truncated below the consumer's position and then rewritten",
                 };
                 if records > 0 {

@@ -68,7 +68,8 @@ impl NoPollSkip {
         if let Some((from, _)) = known.filter(|(from, _)| *from < first.offset && other_from.is_none()) {
             let (name, what) = (ctx.names.process(ctx.event.process), ctx.names.place(poll.partition, from));
             let detail = format!(
-                "{name} continued at offset {} and missed the new records that were written from {what} after a truncation",
+                "{name} continued at offset {} after a log truncation, so it missed the replacement records that start at \
+                 {what}",
                 first.offset
             );
             self.finding.violate(ctx, ViolationKind("missed-truncation"), Some(Place::new(poll.partition, from)), detail);

@@ -77,8 +77,8 @@ impl ProducerSequences {
             if new.epoch < *epoch || new.base_sequence != expected {
                 let place = ctx.names.place(partition, batch.base);
                 let detail = format!(
-                    "{place} has sequence number {} from producer {} in epoch {}, but the producer was at next sequence number \
-                     {next} in epoch {epoch}",
+                    "{place} has sequence number {} from producer {} in epoch {}, but the expected sequence number was {next} in \
+                     epoch {epoch}",
                     new.base_sequence, new.id, new.epoch,
                 );
                 self.finding.violate(ctx, ViolationKind("out-of-sequence"), Some(Place::new(partition, batch.base)), detail);

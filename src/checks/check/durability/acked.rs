@@ -144,7 +144,7 @@ impl AckedRecords {
                 self.finding.warn(
                     ledger.place(record.offset),
                     format!(
-                        "{place} was acknowledged to {producer}, but it is on only {} out of {replicas}",
+                        "{place} was acknowledged to {producer}, but the record is on only {} out of {replicas}",
                         counted(count, "live replica")
                     ),
                 );

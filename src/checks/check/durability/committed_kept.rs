@@ -81,7 +81,7 @@ impl CommittedKept {
     fn judge_conflict(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, offset: Offset, epoch: LeaderEpoch) {
         let name = ctx.names.process(ctx.event.process);
         let detail = format!(
-            "{name} committed a different record at {}, which was already committed",
+            "{name} committed a different record at {}, although a record was already committed at that offset",
             ctx.names.place(ledger.partition, offset)
         );
         let kind = ViolationKind("overwritten");
@@ -127,7 +127,7 @@ impl Check for CommittedKept {
         name: "committed-kept",
         sentence: "No committed record is lost.",
         needs: "ISR or log changes after a record was committed",
-        unexercised: "no ISR and no ISR member's log changed after a record was committed",
+        unexercised: "after a record was committed, neither the ISR nor the log of an ISR member changed",
         advisory: false,
     };
 

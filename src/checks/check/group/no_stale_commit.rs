@@ -61,7 +61,8 @@ impl NoStaleCommit {
 impl Check for NoStaleCommit {
     const CLAIM: Claim = Claim {
         name: "no-stale-commit",
-        sentence: "Only a partition's current owner changes the group's committed offset (the owner may rewind it).",
+        sentence: "Only the consumer that owns a partition changes the group's committed offset for that partition (rewinding \
+         is allowed).",
         needs: "offsets committed",
         unexercised: "no offset was committed",
         advisory: false,

@@ -64,7 +64,7 @@ impl OneOwnerPerPartition {
         if let Some(rival) = groups.rival(ctx.event.process, &consumer.group, partition) {
             let (name, other) = (ctx.names.process(ctx.event.process), ctx.names.process(rival));
             let what = ctx.names.place(partition, offset);
-            let detail = format!("{name} processed {what} after revoking the partition, which {other} now owns");
+            let detail = format!("{name} processed {what} after giving up the partition, which {other} now owns");
             let fault = shared.owners_by_name(ctx.event.at, &consumer.group, partition);
             self.finding.violate_unless(ctx, fault, ViolationKind("processed-after-revocation"), Some(place), detail);
         }

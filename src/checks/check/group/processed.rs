@@ -221,7 +221,7 @@ impl ProcessedAtLeastOnce {
 impl Check for ProcessedAtLeastOnce {
     const CLAIM: Claim = Claim {
         name: "processed-at-least-once",
-        sentence: "A group that commits offsets after processing processes every record at least once.",
+        sentence: "If a consumer group commits offsets only after processing, every record is processed at least once.",
         needs: "records processed by at-least-once consumers",
         unexercised: "no at-least-once consumer processed a record",
         advisory: false,

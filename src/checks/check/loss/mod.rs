@@ -156,7 +156,7 @@ impl Verdict {
     pub fn kept_by_none(self, tried: &[Vec<String>]) -> Self {
         let tried: Vec<String> = tried.iter().map(|settings| settings.join(" and ")).collect();
         let text = match tried.as_slice() {
-            [] => "No setting prevents this, because the settings that would help are already in use.".to_owned(),
+            [] => "No configuration change prevents this failure, because the settings that would help are already in use.".to_owned(),
             tried => format!("No fix was found. These settings did not help with the same seed: {}.", tried.join("; ")),
         };
         self.with_fix(Some(Fix::without_settings(text)))
@@ -296,7 +296,7 @@ impl<'a> VerdictWriter<'a> {
             metadata::MissingRule::VoterUuid => (
                 "A controller that had lost its disk still counted as a voter.",
                 "voter-uuid=on",
-                "a controller with a new disk is then a different voter and cannot vote (KIP-853)",
+                "a controller with a new disk then counts as a different voter and cannot vote (KIP-853)",
             ),
             metadata::MissingRule::ReconfigGuard => (
                 "The voter set changed before the leader had committed a record in its epoch.",
@@ -304,7 +304,7 @@ impl<'a> VerdictWriter<'a> {
                 "the voter set then changes only after the leader has committed a record in its own epoch (KIP-853)",
             ),
             metadata::MissingRule::None => {
-                let text = "No setting prevents this. A majority of the voters should have kept the record.".to_owned();
+                let text = "No setting prevents this loss. A majority of the voters should have kept the record.".to_owned();
                 return Verdict { lines, fix: Some(Fix::without_settings(text)), ..Verdict::default() };
             }
         };

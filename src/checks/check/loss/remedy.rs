@@ -21,7 +21,7 @@ pub(super) fn cause(story: &LossStory<'_>) -> String {
         () if story.was_unclean && !is_lost_on_every_disk => {
             "In an unclean election, a replica that did not have the record became the leader."
         }
-        () if holders < 2 => "The ISR had shrunk to the leader, so only one replica had the record when it was acknowledged.",
+        () if holders < 2 => "The ISR had shrunk to just the leader, so only one replica had the record when it was acknowledged.",
         () if story.was_elsewhere && disk_losses > 0 => {
             "A replica that had lost data in a crash became the leader, although another replica still had the record."
         }
@@ -49,7 +49,7 @@ pub(super) fn suggestions(story: &LossStory<'_>, names: &Names) -> Vec<Suggestio
     if is_unreplicated(story) && story.copies.isr.len() >= 2 {
         suggest(&[&acks_all], "the leader then waits for all in-sync replicas");
     } else if is_unreplicated(story) {
-        suggest(&[&acks_all, &min_insync], "an ISR of one replica then rejects writes");
+        suggest(&[&acks_all, &min_insync], "the leader then rejects writes when it is the only in-sync replica");
     }
     if story.was_unclean {
         let key = "unclean.leader.election.enable";
@@ -59,7 +59,7 @@ pub(super) fn suggestions(story: &LossStory<'_>, names: &Names) -> Vec<Suggestio
         suggest(&[&setting], "a replica outside the ISR then cannot be elected");
     }
     if story.copies.holders.len() < 2 && story.replicas >= 2 {
-        suggest(&[&min_insync], "an ISR of one replica then rejects writes");
+        suggest(&[&min_insync], "the leader then rejects writes when it is the only in-sync replica");
     }
     if needs_eligible_leaders(story) {
         suggest(&["elr=on"], "a replica with all committed records can then be elected, and one that lost data cannot (KIP-966)");
@@ -81,9 +81,10 @@ pub(super) fn suggestions(story: &LossStory<'_>, names: &Names) -> Vec<Suggestio
 /// Returns the advice for a loss that no setting prevents.
 pub(super) fn without_settings(story: &LossStory<'_>) -> String {
     if destroyed_replicas(story) > 0 {
-        "No setting prevents this. Use more replicas on disks that fail independently, and raise min.insync.replicas to match."
+        "No setting prevents this loss. Use more replicas on disks that fail independently, and raise \
+         min.insync.replicas to match."
     } else if story.replicas < 2 {
-        "No setting prevents this. Create the topic with a higher replication factor."
+        "No setting prevents this loss. Create the topic with a higher replication factor."
     } else {
         "The current settings should have prevented this loss, so this is a bug in the simulator or in the check."
     }

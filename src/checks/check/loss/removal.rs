@@ -56,8 +56,8 @@ impl fmt::Display for CopyRemoval {
             }
             Self::Recovered { end, disk } => {
                 let why = match disk {
-                    DiskHistory::LostUnsynced => "the rest had not been synced to disk",
-                    DiskHistory::Lied => "its disk had falsely reported the rest as synced",
+                    DiskHistory::LostUnsynced => "the later records had not been synced to disk",
+                    DiskHistory::Lied => "its disk had falsely reported the later records as synced",
                     DiskHistory::Corrupted => "its disk returned corrupted data",
                 };
                 write!(f, "recovered its log only up to offset {end}, because {why}")

@@ -22,8 +22,8 @@ impl Check for MetadataLogMatching {
     const CLAIM: Claim = Claim {
         name: "metadata-log-matching",
         sentence: "If two metadata logs have the same epoch at an offset, they are identical up to that offset.",
-        needs: "metadata batches written by a second node",
-        unexercised: "no metadata batch was written by a second node",
+        needs: "metadata batches replicated to a second node",
+        unexercised: "no metadata batch was replicated to a second node",
         advisory: false,
     };
 

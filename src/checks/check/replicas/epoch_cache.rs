@@ -100,8 +100,8 @@ impl Check for EpochCache {
     const CLAIM: Claim = Claim {
         name: "epoch-cache",
         sentence: "A replica's leader epoch cache matches its log.",
-        needs: "epochs started or recovered",
-        unexercised: "no epoch was started or recovered",
+        needs: "leader epochs started or recovered",
+        unexercised: "no leader epoch was started or recovered",
         advisory: false,
     };
 

@@ -60,7 +60,7 @@ impl RefusedWriteNotStored {
 impl Check for RefusedWriteNotStored {
     const CLAIM: Claim = Claim {
         name: "refused-write-not-stored",
-        sentence: "A leader stores records only from clients that its ACLs allow to write to the topic.",
+        sentence: "A leader stores a client's records only if the broker's ACLs allow that client to write to the topic.",
         needs: "batches from clients that are subject to ACLs",
         unexercised: "no client that is subject to ACLs wrote a record",
         advisory: false,

@@ -175,8 +175,8 @@ impl MissedRecord {
         let name = ctx.names.process(ctx.event.process);
         let place = ctx.names.place(ledger.partition, self.missing);
         format!(
-            "{name} missed the record at {place}, which {what} a key but was removed before {name} read it; {name} \
-         reached the end and {goes_by}"
+            "{name} missed the record at {place}, which {what} a key, because the record was removed before it was read; \
+             {name} reached the end of the log and {goes_by}"
         )
     }
 }

@@ -142,8 +142,8 @@ impl RetentionContract {
 impl Check for RetentionContract {
     const CLAIM: Claim = Claim {
         name: "retention-contract",
-        sentence: "A broker deletes a segment only after it exceeds retention by the broker's clock, and within two retention \
-         checks.",
+        sentence: "A broker deletes a segment only after it exceeds the retention limit (by the broker's clock), and does so \
+         within two retention checks.",
         needs: "segments deleted or eligible for deletion",
         unexercised: "no segment was deleted or became eligible for deletion",
         advisory: false,

@@ -77,7 +77,7 @@ impl Check for TransactionsComplete {
         name: "transactions-complete",
         sentence: "Once a transaction's outcome is decided, all of its markers are written.",
         needs: "evaluations after a quiet period",
-        unexercised: "the run had no transactions or was never quiet for heal-time",
+        unexercised: "the run had no transactions, or the cluster was never free of disruptions for `heal-time`",
         advisory: false,
     };
 
@@ -134,7 +134,7 @@ impl Check for StableOffsetAdvances {
         name: "stable-offset-advances",
         sentence: "No transaction blocks the last stable offset forever.",
         needs: "evaluations after a quiet period",
-        unexercised: "the run had no transactions or was never quiet for heal-time",
+        unexercised: "the run had no transactions, or the cluster was never free of disruptions for `heal-time`",
         advisory: false,
     };
 

@@ -261,7 +261,7 @@ impl Life<'_> {
             ClientFact::RecordGivenUp { partition: of, offset: at, digest: read }
                 if (*of, *at, *read) == (partition, offset, digest) =>
             {
-                "skips the record, because the output derived from it was not acknowledged".to_owned()
+                "skips the record, because the corresponding output record was not acknowledged".to_owned()
             }
             _ => return,
         };
@@ -290,7 +290,7 @@ impl Life<'_> {
                 let is_first = is_holder && *first <= offset && self.is_just_appended(event);
                 if is_first {
                     self.transaction = Some(*producer);
-                    self.add(event, &format!("opens a transaction for producer {producer} (epoch {epoch}) with the record"));
+                    self.add(event, &format!("opens a transaction for producer {producer} (epoch {epoch}), starting with this record"));
                 }
             }
             LogFact::TransactionEnded { partition: of, producer, epoch, marker, is_committed, .. } if *of == partition => {

@@ -130,7 +130,7 @@ impl StoryContext<'_> {
         behind.map_or_else(String::new, |(id, committed, position)| {
             format!(
                 " The consumer had read {} up to offset {position} but had committed only offset {committed}, so the next \
-                 owner will read the records in between again.",
+                 owner will reread the records between those offsets.",
                 self.partition(id)
             )
         })
@@ -143,7 +143,7 @@ impl StoryContext<'_> {
             LogFact::SegmentDeleted { segment } => {
                 let why = match segment.why {
                     RetentionReason::Time => "its newest record is older than retention.ms according to this broker's clock",
-                    RetentionReason::Size => "the log would still reach retention.bytes without the segment",
+                    RetentionReason::Size => "the log would still be at least retention.bytes in size without the segment",
                     RetentionReason::BelowLogStart => "the entire segment is below the log start offset",
                 };
                 Some(format!(

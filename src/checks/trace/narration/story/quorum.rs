@@ -31,8 +31,9 @@ impl StoryContext<'_> {
             }
             RaftFact::QuorumLeaderResigned { epoch, why } => Some(match why {
                 ResignReason::CheckQuorum => format!(
-                    "{process} resigns in epoch {epoch}, because a majority of the voters have not fetched from it for too long. \
-                     Without a majority it cannot commit anything, and the other voters may have elected a new leader.",
+                    "{process} resigns in epoch {epoch}, because it has gone too long without fetch requests from a majority of \
+                     the voters. Without a majority it cannot commit anything, and the other voters may have elected a new \
+                     leader.",
                     epoch = epoch.0
                 ),
                 ResignReason::Shutdown => format!(
@@ -79,7 +80,7 @@ impl StoryContext<'_> {
                 let leader = leader?;
                 let was_leader = self.before.process(self.event.process).is_some_and(|known| known.quorum.active.is_some());
                 let lost = if was_leader {
-                    " Any records that it wrote as leader without reaching a majority are truncated from its log."
+                    " Any records that it wrote as leader but did not replicate to a majority are truncated from its log."
                 } else {
                     ""
                 };
@@ -180,7 +181,8 @@ impl StoryContext<'_> {
                 let elr = self.after.partition(*partition).and_then(|view| view.committed.clone()).map(|truth| truth.elr);
                 let hope = match elr.filter(|elr| !elr.is_empty()) {
                     Some(elr) => format!(
-                        " The replicas in the ELR {elr} have every committed record, so the first one to return can be elected."
+                        " The eligible leader replicas {elr} have every committed record, so the first of them to come back can be \
+                         elected."
                     ),
                     None => " The partition stays offline until an ISR member returns, unless unclean leader election is enabled."
                         .to_owned(),
@@ -206,8 +208,8 @@ impl StoryContext<'_> {
     fn extended(&self, topic: TopicId, partitions: u32) -> String {
         let name = self.names.topic(topic);
         format!(
-            "Topic {name} now has {partitions} partitions. A key may now map to a different partition, in which case \
-             there is no ordering between its old and new records."
+            "Topic {name} now has {partitions} partitions. A record key may now map to a different partition, so new \
+             records with that key are not ordered relative to older ones."
         )
     }
 

@@ -65,7 +65,7 @@ impl StoryContext<'_> {
         match fact {
             WorldFact::DiskFaulted { file, fault } => Some(self.disk_fault(*file, *fault)),
             WorldFact::DiskCorrupted { file, at } => Some(format!(
-                "{process}'s disk has corrupted {} at byte {at}. Only a checksum can detect the corruption.",
+                "The disk of {process} has corrupted {} at byte {at}. Only a checksum can detect the corruption.",
                 self.names.message(&file.to_string())
             )),
             WorldFact::ShutdownRequested {} => Some(format!(

@@ -246,8 +246,8 @@ impl StoryContext<'_> {
                 );
                 if let Some(leader) = view.leader_id().filter(|leader| !holders.is_empty() && !holders.contains(leader)) {
                     return Some(format!(
-                        "{text}. {leader} has since become leader and does not have the record, so the record will be truncated when \
-                         its replica follows {leader}."
+                        "{text}. {leader} has since become leader and does not have the record, so any replica that has the record \
+                         will truncate it after fetching from {leader}."
                     ));
                 }
                 let outlook = match (acks, holders.len()) {
@@ -326,7 +326,7 @@ impl StoryContext<'_> {
         if !led.is_empty() {
             let names: Vec<String> = led.iter().take(4).map(|partition| self.partition(partition.partition)).collect();
             text.push_str(&format!(
-                " The broker led {}. Producers cannot write there until a new leader is elected.",
+                " The broker led {}. Producers cannot write to a partition until it has a new leader.",
                 names.join(", ")
             ));
         }
@@ -363,8 +363,8 @@ impl StoryContext<'_> {
                 }
                 Some(offset) if offset > processed => {
                     format!(
-                        "Group {group} has already committed offset {offset}, so the records from offset {processed} up to that \
-                     commit will never be processed"
+                        "Group {group} has already committed offset {offset}, so the records from offset {processed} up to the \
+                         committed offset will never be processed"
                     )
                 }
                 Some(offset) => format!("Group {group} has committed offset {offset} and will resume there"),
