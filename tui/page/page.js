@@ -308,7 +308,7 @@ async function copy(what) {
     await navigator.clipboard.writeText(what);
   } catch {
     // Pages from a server without TLS have no clipboard.
-    prompt("Copy this:", what);
+    prompt("Copy this text to the clipboard:", what);
   }
 }
 

@@ -118,7 +118,7 @@ impl<O: Write> Narrator<'_, O> {
             self.line(&format!("  {letter}) {choice}"))?;
         }
         if question.takes_numbers {
-            self.line("  or any other number")?;
+            self.line("  or enter any other number")?;
         }
         // Flush, because the user may be waiting for the question at the other end of a pipe.
         self.out.flush()

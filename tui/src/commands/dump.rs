@@ -130,8 +130,8 @@ fn world_at(recorded: &RecordedRun, seed: u64, step: Step) -> World {
     }
     if let Some(step) = difference {
         eprintln!(
-            "note: this dump comes from a rerun of the scenario without the requests of external clients, which differs \
-             from the recorded run from step {} onward",
+            "note: this dump comes from a rerun of the scenario that omits the requests of external clients. The rerun \
+             differs from the recorded run from step {} onward",
             step.0
         );
     }

@@ -31,8 +31,8 @@ pub(crate) struct Export {
     #[arg(long, value_enum, default_value_t = ExportForm::Cast)]
     format: ExportForm,
     /// Export an animation for a general audience instead of the terminal UI. Records move between a shop, the brokers and a
-    /// warehouse, and each step has a caption. The animation follows a record that is lost, aborted, skipped, duplicated or slow,
-    /// or otherwise one of the first records.
+    /// warehouse, and each step has a caption. The animation follows a record that is lost, aborted, skipped, duplicated or slow.
+    /// If the run has no such record, the animation follows one of the first records.
     #[arg(long, conflicts_with_all = ["format", "from", "to", "only", "seconds", "view", "size", "ascii", "color"])]
     scene: bool,
     /// The record that the animation follows, such as `orders-0@1`.

@@ -72,8 +72,8 @@ fn print(history: &History, judgement: &Judgement, error: Option<&HistoryError>)
         kinds.retain(|kind| kind.needs != needs);
     }
     if judgement.may_be_false_alarm(history) {
-        let text = "note: records that were removed by retention or compaction look like skipped or lost records, and this \
-         history does not record which ones were removed";
+        let text = "note: records that were removed by retention or compaction look like skipped or lost records, because the \
+         history does not identify the removed records";
         output::line(text)?;
     }
     let counts = &judgement.counts;

@@ -55,7 +55,7 @@ pub(crate) struct Open {
     /// Print the URL without opening a browser.
     #[arg(long)]
     no_browser: bool,
-    /// The public URL of the web page, which "Copy link" uses because the local URL works only on this computer.
+    /// The public URL of the web page. The "Copy link" button uses this URL, because the local URL works only on this computer.
     #[arg(long, value_name = "URL", env = "TRIBUNAL_PAGE", value_parser = public_address)]
     public: Option<String>,
     /// Print the page's HTML instead of serving it. `web/build` uses this option.

@@ -65,7 +65,7 @@ pub(crate) fn recorded(file: &Path, recorded: Recorded) -> String {
     let file = output::shown(&file.display().to_string()).into_owned();
     let part = match recorded {
         Recorded::Whole => String::new(),
-        Recorded::Until(end) => format!(" (only up to {end}, because a longer session could not be replayed)"),
+        Recorded::Until(end) => format!(" (only up to {end}, because the full session is too long to replay)"),
     };
     format!("Saved the session to {file}{part}. Replay it with `tribunal replay`, or view it with `tribunal watch`.")
 }

@@ -33,13 +33,14 @@ pub(crate) struct Shrink {
     /// The check that must still be violated after shrinking. Defaults to the first check that fails the run.
     #[arg(long, value_name = "NAME", group = "goal")]
     check: Option<String>,
-    /// Preserve the loss of an acknowledged record instead of a violation, even if the settings do not guarantee durability.
+    /// Shrink to a run that loses an acknowledged record, rather than a run that violates a check. This option works even if the
+    /// settings do not guarantee durability.
     #[arg(long, group = "goal")]
     lost: bool,
-    /// Preserve duplicated or reprocessed records instead of a violation.
+    /// Shrink to a run that duplicates or reprocesses records, rather than a run that violates a check.
     #[arg(long = "duplicates", alias = "twice", group = "goal")]
     twice: bool,
-    /// Preserve a period of at least this length in which a client makes no progress, instead of a violation.
+    /// Shrink to a run in which a client makes no progress for at least this long, rather than a run that violates a check.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration, group = "goal")]
     waited: Option<std::time::Duration>,
     /// Write the scenario to this file.

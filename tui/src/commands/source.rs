@@ -51,7 +51,7 @@ pub(crate) struct Changes {
 pub(crate) enum Fortune {
     /// Derive random choices from the seed.
     Seeded,
-    /// Give every random choice its harmless outcome.
+    /// Always choose the harmless outcome of each random choice, such as delivering a message instead of dropping it.
     None,
 }
 

@@ -34,7 +34,7 @@ impl Verify {
             for host in hosts.iter().copied().filter(|host| *host != HostKind::Plain) {
                 if hash(&scenario, host, seed) != expected {
                     output::line(&format!(
-                        "FAILED: with seed {seed:#x}, the hosts plain and {} produce different runs",
+                        "FAILED: with seed {seed:#x}, the hosts `plain` and `{}` produce different runs",
                         host.name()
                     ))?;
                     let traces = [HostKind::Plain, host].map(|host| Trial::of(&scenario).host(host).run(seed).trace);

@@ -52,8 +52,8 @@ pub(crate) struct Watch {
 /// The options that select which frame of a run to show.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct FrameOptions {
-    /// The step (`412`) or time (`1.284s`) to show first. Defaults to the first record or to just before the first problem. A
-    /// snapshot defaults to the start of the run.
+    /// The step (`412`) or time (`1.284s`) to show first. By default, the UI opens at the first record or just before the first
+    /// problem, and a snapshot shows the start of the run.
     #[arg(long, value_name = "STEP|TIME")]
     pub(crate) at: Option<String>,
     /// The view to show.

@@ -86,7 +86,7 @@ pub fn task(exercise: &Exercise, file: &str) -> String {
         (format!("book {chapter}"), "opens the related chapter"),
         (format!("watch {}", shown.0), shown.1),
         (format!("learn check {id}"), "grades your answer"),
-        (format!("learn watch {id}"), "grades it each time you save"),
+        (format!("learn watch {id}"), "grades your answer each time you save"),
         (format!("learn hint {id}"), "prints the next of three hints"),
     ];
     text + &commands.map(|(command, what)| format!("  tribunal {command:<30} {what}\n")).concat()

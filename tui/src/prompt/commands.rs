@@ -112,8 +112,8 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
                 "sends a record, creating the topic if it does not exist",
             ),
             usage("produce TOPIC --key KEY --tombstone", "sends a tombstone (a record with a null value)"),
-            usage("produce TOPIC --transactional-id ID VALUE", "sends a record in the open transaction for ID, or in a new one"),
-            usage("produce TOPIC", "sends each following line, up to an empty line (with <<EOF, up to EOF)"),
+            usage("produce TOPIC --transactional-id ID VALUE", "sends a record in a transaction, starting one if none is open"),
+            usage("produce TOPIC", "sends one record per line until an empty line (or EOF with <<EOF)"),
         ],
     )
     .options(produce::OPTIONS),
@@ -171,7 +171,7 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
                 "offsets reset GROUP TOPIC --to-datetime 2026-01-01T00:00:05 | --by-duration PT1H",
                 "resets the offsets to the first record at or after that time",
             ),
-            usage("offsets delete GROUP TOPIC", "deletes a group's offsets for a topic, or for partitions (TOPIC:0,2)"),
+            usage("offsets delete GROUP TOPIC", "deletes a group's offsets for a topic or its partitions (TOPIC:0,2)"),
         ],
     )
     .options(group_offsets::OPTIONS)
@@ -180,7 +180,7 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
         "transactions",
         transactions::read,
         &[
-            usage("transactions commit ID", "commits ID's open transaction (or: abort ID)"),
+            usage("transactions commit ID", "commits the open transaction (`transactions abort ID` aborts it)"),
             usage("transactions list", "lists all transactional IDs and their states"),
             usage("transactions describe ID", "shows a transaction's partitions, timeout and duration"),
         ],
@@ -203,12 +203,12 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
     command(
         "crash",
         |options| faults::process_fault("crash", options),
-        &[usage("crash b1", "kills a process, or a role such as leader(orders-0)")],
+        &[usage("crash b1", "kills a process, such as b1 or leader(orders-0)")],
     ),
     command(
         "power-off",
         |options| faults::process_fault("power-off", options),
-        &[usage("power-off b1", "kills a process and loses its unsynced data")],
+        &[usage("power-off b1", "kills a process and discards its unsynced data")],
     ),
     command(
         "restart",
@@ -222,7 +222,7 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
         faults::cut,
         &[usage(
             "cut b1 b2 [--one-way] [--flap-every 300ms]",
-            "breaks the network link between two servers, or sets such as b1,b2",
+            "cuts the network link between two servers or two lists such as b1,b2",
         )],
     )
     .options(faults::CUT_OPTIONS),
@@ -256,7 +256,7 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
     command(
         "watch",
         |options| alone("watch", options, Ok(LineAction::Watch)),
-        &[usage("watch", "opens the session so far in the terminal UI")],
+        &[usage("watch", "shows the current session in the terminal UI")],
     ),
     command("save", read_save, &[usage("save FILE", "saves the session for tribunal run or tribunal watch")]),
     command("help", read_help, &[usage("help [COMMAND]", "shows this list, or the help for one command")]),
@@ -332,7 +332,7 @@ pub(super) fn read(line: &str) -> Result<Option<ReadLine>, CommandError> {
     let words = words.strip_prefix(&["$".to_owned()]).or_else(|| words.strip_prefix(&[">".to_owned()])).unwrap_or(&words);
     let Some((name, rest)) = words.split_first() else { return Ok(None) };
     if is_server_setup(words) {
-        let text = "not needed: three brokers are already running in this process (`status` lists them)";
+        let text = "this command is not needed, because three brokers are already running in this process (`status` lists them)";
         return Ok(Some(ReadLine { action: LineAction::run(move |_| Ok(text.to_owned()))?, notes: Vec::new() }));
     }
     let Some(command) = COMMANDS.iter().find(|command| command.name == name) else {

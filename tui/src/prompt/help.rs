@@ -10,7 +10,7 @@ const EFFECT_COLUMN: usize = 28;
 /// Returns the help for all commands.
 pub(super) fn all() -> String {
     let mut text: String = COMMANDS.iter().flat_map(|command| command.usages).map(entry).collect();
-    text += "Kafka's command-line tools also work; a note marks options that have no effect:\n";
+    text += "Kafka's command-line tools also work, but warn about options with no effect:\n";
     let tools = COMMANDS.iter().filter(|command| command.is_tool()).map(|tool| tool.name);
     text += &wrapped(&tools.collect::<Vec<_>>().join(", "), 2, 2);
     text += "Run a tool with --help to see which options it supports.\n";

@@ -60,8 +60,8 @@ impl Model {
         let too_long = |TooLong { most }| {
             let run = self.recording.command.replacen("tribunal watch", "tribunal run", 1);
             format!(
-                "there is not enough free memory for a second run of more than {most} events; to see its result, use \
-             {run}{options}"
+                "there is not enough free memory for a second run of more than {most} events; to see that run's result, use \
+                 {run}{options}"
             )
         };
         if events > most {

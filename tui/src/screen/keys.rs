@@ -258,7 +258,7 @@ const BOOK_KEYS: [(KeyContext, &str, &str); 5] = [
         "Keys in a menu",
         "`f` opens the what-if menu of settings and faults, and `e` opens the menu of event types.",
     ),
-    (KeyContext::Prompt, "Keys at a prompt", "`:` and `/` open a prompt, as does the last setting in the what-if menu."),
+    (KeyContext::Prompt, "Keys at a prompt", "To open a prompt, press `:` or `/`, or choose \"any other setting\" after `f`."),
     (
         KeyContext::Question,
         "Keys at a question",

@@ -108,9 +108,9 @@ impl Model {
         };
         let found = doom_until(&scenario, self.seed(), &check, FUTURES, &mut |moments| {
             let at = moments.last().map(|moment| moment.at.to_string()).unwrap_or_default();
-            progress(format!("trying {FUTURES} reruns from each point in time, now from {at} (press any key to stop)"))
+            progress(format!("trying {FUTURES} reruns from each point in time; now at {at} (press any key to stop)"))
         });
-        let Some(doom) = found else { return "canceled: the chart needs the reruns from every point in time".to_owned() };
+        let Some(doom) = found else { return "canceled: no chart is shown because the reruns did not finish".to_owned() };
         let words = match doom.decided {
             Some((_, step)) => {
                 self.move_to(step);

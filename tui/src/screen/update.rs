@@ -113,7 +113,7 @@ fn forward(model: &mut Model, step: Option<Step>) {
     model.is_playing = false;
     match step.filter(|step| *step <= model.recording.last()) {
         Some(step) => model.move_to(step),
-        None if model.is_future_hidden() => model.notice = Some("a question comes first; press n to see it".to_owned()),
+        None if model.is_future_hidden() => model.notice = Some("press n to answer the next question first".to_owned()),
         None => model.notice = Some("this is the end of the run".to_owned()),
     }
 }

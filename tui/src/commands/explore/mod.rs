@@ -54,7 +54,8 @@ pub(crate) struct Explore {
     /// Stop at the first failure.
     #[arg(long)]
     until_failure: bool,
-    /// Shrink one run for each kind of failure, and write the result to CHECK.toml in this directory.
+    /// Shrink one run for each kind of failure, and write each shrunk scenario to this directory as CHECK.toml, named after the
+    /// violated check.
     #[arg(long, value_name = "DIRECTORY", num_args = 0..=1, default_missing_value = ".")]
     shrink: Option<PathBuf>,
     /// Also write the results to this file, for `tribunal merge`. If the file already contains results of the same search, the

@@ -90,21 +90,24 @@ impl Report<'_> {
         let Self { batch, repeat, .. } = *self;
         let runs = |runs: u64| format!("{runs} of {}", counted(batch.seeds, "run"));
         for (fault, (first, count)) in &batch.known {
-            line(&format!("\n! {} hit a {fault}. The first run:", runs(*count)))?;
+            line(&format!("\n! {} hit a {fault}. To repeat the first of these runs:", runs(*count)))?;
             line(&format!("  {}", repeat.command(*first)))?;
         }
         if let Some(first) = batch.spared.first {
             let disks = counted(batch.spared.disks, "disk");
             line(&format!(
-                "\n! Random faults left {disks} intact in {}, to protect the last in-sync replica of a partition. Set \
-                 `protect = \"none\"` in [chaos] to inject these faults into topics with a single replica. The first run:",
+                "\n! To protect a partition's last in-sync replica, random faults left {disks} intact in {}. To inject disk \
+                 faults into topics with a single replica, set `protect = \"none\"` in [chaos]. To repeat the first of these \
+                 runs:",
                 runs(batch.spared.runs)
             ))?;
             line(&format!("  {}", repeat.command(first)))?;
         }
         if let Some(first) = batch.refusing.first() {
             let refusing = runs(number(batch.refusing.len()));
-            line(&format!("\n! {refusing} had sends or calls that failed or never received a response. The first run:"))?;
+            line(&format!(
+                "\n! {refusing} had sends or calls that failed or never received a response. To repeat the first of these runs:"
+            ))?;
             line(&format!("  {}", repeat.command(*first)))?;
         }
         if let Some(worst) = batch.losses.iter().rev().max_by_key(|loss| loss.records) {
@@ -118,7 +121,7 @@ impl Report<'_> {
         }
         if let Some(worst) = batch.repeats.iter().rev().max_by_key(|repeats| repeats.stored + repeats.read) {
             line(&format!(
-                "\n! {} duplicated or reprocessed records. The worst run ({}):",
+                "\n! {} had duplicated or reprocessed records. The worst run ({}):",
                 runs(number(batch.repeats.len())),
                 twice(*worst)
             ))?;

@@ -19,7 +19,7 @@ pub(crate) struct Learn {
     /// The directory that stores your answers and your progress.
     #[arg(long, global = true, value_name = "DIRECTORY", default_value = ".")]
     dir: PathBuf,
-    /// A word, such as your name, that gives you different seeds from other students. The salt is saved with your progress.
+    /// A word, such as your name, that makes your seeds differ from those of other students. This word is saved with your progress.
     #[arg(long, global = true, value_name = "NAME")]
     salt: Option<String>,
     #[command(subcommand)]

@@ -26,7 +26,7 @@ use report::{Events, Report};
 pub(crate) struct Run {
     #[command(flatten)]
     options: ScenarioOptions,
-    /// The host that executes the run. Every host produces the same run.
+    /// The host (execution backend) that runs the simulation. Every host produces the same run.
     #[arg(long, value_enum, default_value_t = HostChoice::Plain)]
     host: HostChoice,
     /// Save the trace to this file.
@@ -112,7 +112,7 @@ impl Run {
         let outcome = Trial::of(scenario).host(host).keep_trace(keep_trace).with_client_summary().run(seed);
         let wall_us = started.elapsed().0;
         if let Some(missed) = outcome.summary.faults.iter().find(|fault| !fault.is_random && fault.effect.was_missed) {
-            let help = "a role is resolved when the fault fires, using the latest committed metadata";
+            let help = "a target such as leader(orders-0) is resolved from the latest committed metadata when the fault fires";
             return Err(Problem::with_help(format!("the target of this fault matched no process: {}", missed.text), help));
         }
         if let (Some(path), Some(trace)) = (&self.trace, &outcome.trace) {

@@ -159,7 +159,7 @@ impl Report<'_> {
             (Some(fix), _) if fix.is_confirmed => {
                 let effect = match verdict.producer() {
                     Some(_) if self.scenario.producers.len() == 1 => "This run then loses nothing:".to_owned(),
-                    Some(producer) => format!("{producer} then loses nothing in this run:"),
+                    Some(producer) => format!("With this fix, {producer} loses no records in this run:"),
                     None => "The check then passes in this run:".to_owned(),
                 };
                 printer.row(Color::Plain, "  Fix    ", &format!("Set {}. {effect}", fix.settings.join(" and ")))?;
@@ -305,7 +305,10 @@ fn measurements(scenario: &Scenario, outcome: &Outcome) -> String {
     let idle = outcome.idle_times.iter().map(|idle| {
         let (group, protocol, gaps) = (&idle.group, idle.rebalancing.word(), counted(idle.gaps, "period"));
         let (total, longest) = (idle.total.0 / 1_000, idle.longest.0 / 1_000);
-        format!("Partitions of group {group} ({protocol}) had no owner for {total} ms in {gaps}; the longest lasted {longest} ms")
+        format!(
+            "Partitions of group {group} ({protocol}) had no owner for a total of {total} ms over {gaps}; the longest period \
+             lasted {longest} ms"
+        )
     });
     counts.into_iter().chain(idle).collect::<Vec<_>>().join("\n")
 }

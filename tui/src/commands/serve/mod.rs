@@ -45,15 +45,15 @@ pub(crate) struct Serve {
     /// The scenario for a second cluster. Commands refer to each cluster by its scenario's name, as in `crash west/b1` or
     /// `cut west east`.
     second: Option<String>,
-    /// The port of the first broker. The other brokers use the following ports, and 0 assigns a free port to each broker. A second
-    /// cluster starts 100 ports higher unless you specify both ports, as in 9092,9192.
+    /// The port of the first broker. The other brokers use consecutive ports, or each broker gets a free port if you specify 0. A
+    /// second cluster starts 100 ports higher unless you specify a port for each cluster, as in 9092,9192.
     #[arg(long, default_value = "9092", value_delimiter = ',')]
     port: Vec<u16>,
     /// The address to listen on, which is also advertised to clients.
     #[arg(long, default_value = "127.0.0.1")]
     host: String,
-    /// The address to advertise to clients that connect through a proxy or a container's port mapping. Give the first broker's
-    /// address, and the other brokers advertise the following ports. Alternatively, give a comma-separated list with one address
+    /// The address to advertise to clients that connect through a proxy or a container's port mapping. If you give only the first
+    /// broker's address, the other brokers advertise consecutive ports. Alternatively, give a comma-separated list with one address
     /// per broker. With two clusters, pass this option once for each cluster.
     #[arg(long, value_name = "HOST:PORT")]
     advertise: Vec<Advertised>,

@@ -128,8 +128,9 @@ impl Router {
                 Ok(Route::Each(vec![(*index, words.iter().map(|word| quoted(word).to_string()).collect::<Vec<_>>().join(" "))]))
             }
             Some(_) => Err(format!(
-                "servers in different clusters do not communicate: use `cut {west} {east}` to disconnect all applications \
-                 that cross between the clusters, or `cut {west}/b1 {east}` to disconnect them from one broker"
+                "servers in different clusters do not communicate directly. Use `cut {west} {east}` to disconnect all \
+                 applications that use the link between the clusters, or `cut {west}/b1 {east}` to disconnect those \
+                 applications from one broker"
             )),
         }
     }
@@ -161,7 +162,7 @@ impl Router {
             (format!("{west} topics list"), "run any command in one cluster"),
             (format!("crash {west}/b1"), "inject a fault into one process"),
             (format!("power-off {west}"), "inject a fault into all servers of a cluster"),
-            (format!("cut {west} {east}"), "cut the link between the clusters (also delay, loss)"),
+            (format!("cut {west} {east}"), "cut the clusters' link; `delay` and `loss` also work"),
             ("status, heal, save FILE".to_owned(), "apply to both clusters"),
         ]
         .iter()

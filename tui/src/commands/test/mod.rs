@@ -76,8 +76,8 @@ pub(crate) struct Test {
     answer: Vec<String>,
     #[command(flatten)]
     user: user::UserOptions,
-    /// The port of the first broker. The other brokers use the following ports, and 0 assigns a free port to each broker. For two
-    /// clusters, specify two ports, as in 9092,9192.
+    /// The port of the first broker. The other brokers use consecutive ports, or each broker gets a free port if you specify 0. For
+    /// two clusters, specify two ports, as in 9092,9192.
     #[arg(long, default_value = "0", value_delimiter = ',')]
     port: Vec<u16>,
     /// The address to advertise to the application, such as the address of a proxy. The syntax is the same as for `tribunal serve`.
@@ -87,8 +87,8 @@ pub(crate) struct Test {
     /// pass.
     #[arg(long, value_name = "FILE")]
     record: Option<PathBuf>,
-    /// Record the session, so that `tribunal replay` can rerun it without the application. With --repeat, the run is selected as
-    /// for --record.
+    /// Record the session, so that `tribunal replay` can rerun it without the application. With --repeat, the first failed run is
+    /// recorded, or the last run if all runs pass.
     #[arg(long, value_name = "FILE")]
     session: Option<PathBuf>,
     /// Print the verdict of each run as a JSON object on one line. The application's output is redirected to standard error.
@@ -360,7 +360,7 @@ impl Test {
         let connected = seen.connected.iter().flatten().cloned().collect::<Vec<_>>().join(", ");
         if !connected.is_empty() {
             notes.push(format!(
-                "these clients were still connected after the application exited, and were terminated: {}",
+                "these clients were terminated because they were still connected after the application exited: {}",
                 output::in_line(&connected)
             ));
         }

@@ -163,7 +163,7 @@ impl Report<'_> {
                 self.findings.struck.contains(index) && self.faults.get(usize::from(index.0)).is_some_and(|text| text == fault)
             };
             let why = if self.untried.iter().any(is_it) {
-                "had no effect, because no later request needed the permission and no client authenticated again; open \
+                "had no effect, because no later request needed the affected permission and no client reauthenticated. Open \
                  connections stay authenticated unless connections.max.reauth.ms expires their sessions"
             } else {
                 "never fired while the application was connected"

@@ -92,7 +92,7 @@ const SYMBOLS: &[(&str, &str)] = &[
     ("A━━", "consumer A owns the partition during this time"),
     ("·", "the partition has no owner, so it is not being consumed"),
     ("#", "two consumers both claim to own the partition"),
-    ("▼ ╌", "the cursor; the future"),
+    ("▼ ╌", "the cursor; time after the cursor"),
     ("▶", "the selected partition (Enter opens its logs)"),
     ("3≠4", "the member epoch differs from the group epoch"),
     ("≠", "differs from the coordinator's state"),
