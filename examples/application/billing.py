@@ -26,7 +26,7 @@ while number < 20:
         producer.commit_transaction(30)
         number += 1
     except KafkaException as error:
-        print("not committed:", error.args[0].name(), file=sys.stderr)
+        print("commit failed:", error.args[0].name(), file=sys.stderr)
         if not careless and error.args[0].txn_requires_abort():
             producer.abort_transaction(30)
         else:

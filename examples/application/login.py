@@ -50,5 +50,5 @@ while orders:
             failed_logins.clear()
             producer.set_sasl_credentials(USER, PASSWORD.read_text())
         if time.monotonic() > deadline:
-            sys.exit("an order has waited for 6 s")
+            sys.exit("timed out after waiting 6 s for an order to be acknowledged")
     time.sleep(0.02)

@@ -30,6 +30,6 @@ while (len(packed) < 200 or since_commit > 0) and time.monotonic() < deadline:
         if "careless" in sys.argv:
             raise
         # The group is being rebalanced. After the next polls it takes commits again, or somebody else packs from the last one on.
-        print("not committed:", error.args[0].name(), file=sys.stderr)
+        print("commit failed:", error.args[0].name(), file=sys.stderr)
 consumer.close()
 sys.exit(0 if len(packed) == 200 else 1)

@@ -61,7 +61,7 @@ func (cluster *cluster) command(t *testing.T, line string) string {
 		Text string
 	}
 	if !cluster.answers.Scan() {
-		t.Fatal("the cluster has ended")
+		t.Fatal("the cluster stopped before it responded")
 	}
 	if err := json.Unmarshal(cluster.answers.Bytes(), &answer); err != nil || !answer.OK {
 		t.Fatalf("%s: %s %v", line, answer.Text, err)

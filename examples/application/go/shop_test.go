@@ -36,11 +36,11 @@ func TestOrdersSurviveTheCrashOfABroker(t *testing.T) {
 	for read := 0; read < 100; {
 		fetches := consumer.PollFetches(ctx)
 		if ctx.Err() != nil {
-			t.Fatalf("%d orders were read", read)
+			t.Fatalf("timed out after reading %d orders", read)
 		}
 		for _, record := range fetches.Records() {
 			if want := fmt.Sprint("order ", read); string(record.Value) != want {
-				t.Fatalf("%s came instead of %s", record.Value, want)
+				t.Fatalf("got %s, want %s", record.Value, want)
 			}
 			read++
 		}

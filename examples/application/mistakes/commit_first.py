@@ -29,4 +29,4 @@ while True:
         pack()
         break
     except KafkaException as error:
-        print("the packer is started again after", error, file=sys.stderr)
+        print("restarting the consumer after error:", error, file=sys.stderr)

@@ -20,6 +20,6 @@ for _ in range(30):
         producer.commit_transaction(30)
         number += 1
     except KafkaException as error:
-        print("not committed:", error.args[0].name(), file=sys.stderr)
+        print("commit failed:", error.args[0].name(), file=sys.stderr)
         if not CARELESS:
             producer.abort_transaction(30)

@@ -18,4 +18,4 @@ for number in range(20):
         instance.produce("invoices", key=f"invoice {number}", value="one book")
         instance.commit_transaction(30)
     except KafkaException as error:
-        print("not written:", error.args[0].name(), file=sys.stderr)
+        print("write failed:", error.args[0].name(), file=sys.stderr)

@@ -27,7 +27,7 @@ def pack() -> None:
         try:
             consumer.commit(order, asynchronous=False)
         except KafkaException as error:
-            print("not committed:", error.args[0].name())
+            print("commit failed:", error.args[0].name())
     consumer.close()
 
 

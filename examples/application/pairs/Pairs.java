@@ -46,7 +46,7 @@ public final class Pairs {
             case "impatient" -> pairs.impatient();
             case "own-memory" -> pairs.ownMemory();
             case "outside-transaction" -> pairs.outsideTransaction();
-            default -> throw new IllegalArgumentException("there is no mistake " + arguments[0]);
+            default -> throw new IllegalArgumentException("unknown mistake: " + arguments[0]);
         }
     }
 
@@ -110,9 +110,9 @@ public final class Pairs {
                         commit(consumer, order, "");
                     } catch (CommitFailedException | RebalanceInProgressException refused) {
                         if (isCareless) {
-                            throw new Error("the thread ends", refused);
+                            throw new Error("commit failed, stopping the consumer thread", refused);
                         }
-                        System.err.println("not committed, but a later commit covers it: " + refused.getMessage());
+                        System.err.println("commit failed, but a later commit will cover this offset: " + refused.getMessage());
                     }
                 });
             } catch (Exception error) {
@@ -135,7 +135,7 @@ public final class Pairs {
                 try {
                     sent.get();
                 } catch (ExecutionException error) {
-                    System.err.println("sent again: " + error.getCause().getMessage());
+                    System.err.println("resending after error: " + error.getCause().getMessage());
                     producer.send(order(number)).get();
                 }
             }
@@ -156,7 +156,7 @@ public final class Pairs {
                     producer.commitTransaction();
                 }
             } catch (KafkaException error) {
-                System.err.println("started again after: " + error.getMessage());
+                System.err.println("restarting after error: " + error.getMessage());
             }
         }
     }
@@ -191,7 +191,7 @@ public final class Pairs {
                 try {
                     producer.send(order(number)).get();
                 } catch (ExecutionException error) {
-                    System.err.println("not written: " + error.getCause().getMessage());
+                    System.err.println("write failed: " + error.getCause().getMessage());
                 }
                 Thread.sleep(20);
             }
@@ -292,7 +292,7 @@ public final class Pairs {
                 }
                 isDone = true;
             } catch (ExecutionException error) {
-                System.err.println("started again after: " + error.getCause().getMessage());
+                System.err.println("restarting after error: " + error.getCause().getMessage());
             }
         }
     }

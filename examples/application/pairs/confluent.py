@@ -44,7 +44,7 @@ def read(topic: str, handle: Callable[[Consumer, Message], None], **settings: ob
                     end = time.monotonic() + 2
             is_done = True
         except KafkaException as error:
-            print("started again after:", error, file=sys.stderr)
+            print("restarting after error:", error, file=sys.stderr)
         finally:
             consumer.close()
 
@@ -104,8 +104,8 @@ def rebalance() -> None:
             consumer.commit(order, asynchronous=False)
         except KafkaException as error:
             if CARELESS:
-                raise RuntimeError("the thread ends") from error
-            print("not committed:", error, file=sys.stderr)
+                raise RuntimeError("commit failed, stopping the consumer thread") from error
+            print("commit failed:", error, file=sys.stderr)
 
     packer = threading.Thread(target=read, args=("orders", pack))
     packer.start()
@@ -123,7 +123,7 @@ def ignored_error() -> None:
         try:
             deliver(producer, "orders", "one book", f"order {number}")
         except KafkaException as error:
-            print("sent again:", error, file=sys.stderr)
+            print("resending after error:", error, file=sys.stderr)
             deliver(producer, "orders", "one book", f"order {number}")
 
 
@@ -146,7 +146,7 @@ def new_id() -> None:
                 producer.commit_transaction(30)
                 number += 1
         except KafkaException as error:
-            print("started again after:", error, file=sys.stderr)
+            print("restarting after error:", error, file=sys.stderr)
 
 
 def read_uncommitted() -> None:
@@ -175,7 +175,7 @@ def impatient() -> None:
         try:
             deliver(producer, "orders", "one book", f"order {number}")
         except KafkaException as error:
-            print("not written:", error, file=sys.stderr)
+            print("write failed:", error, file=sys.stderr)
         time.sleep(0.02)
 
 

@@ -84,11 +84,11 @@ const mistakes = {
     const pack = ({ key }) => producer.send({ topic: 'parcels', messages: [{ key, value: 'packed' }] })
     const eachMessage = async ({ message }) => {
       if (isCareless) {
-        pack(message).catch((error) => console.error('not packed:', error.message))
+        pack(message).catch((error) => console.error('packing failed:', error.message))
         return
       }
       // An error that kafkajs takes for final would end the consumer.
-      await pack(message).catch((error) => { throw new Error(`not packed: ${error.message}`) })
+      await pack(message).catch((error) => { throw new Error(`packing failed: ${error.message}`) })
     }
     await read('orders', { eachMessage })
     await producer.disconnect()
@@ -108,7 +108,7 @@ const mistakes = {
       const next = [{ topic, partition, offset: String(Number(message.offset) + 1) }]
       await consumer.commitOffsets(next).catch((error) => {
         if (isCareless) throw error
-        console.error('not committed, but a later commit covers it:', error.message)
+        console.error('commit failed, but a later commit will cover this offset:', error.message)
       })
     }
     await read('orders', { autoCommit: false, eachMessage })
@@ -121,7 +121,7 @@ const mistakes = {
       const send = () => producer.send({ topic: 'orders', messages: [order(number)] })
       await send().catch((error) => {
         if (isCareless) return undefined
-        console.error('sent again:', error.message)
+        console.error('resending after error:', error.message)
         return send()
       })
     }
@@ -141,7 +141,7 @@ const mistakes = {
         await transaction.commit()
         number++
       } catch (error) {
-        console.error('not committed:', error.message)
+        console.error('commit failed:', error.message)
         await producer.disconnect()
         producer = await start()
       }
@@ -173,7 +173,7 @@ const mistakes = {
   async impatient() {
     const producer = await connected({ idempotent: true, ...(isCareless && { retry: { retries: 2 } }) })
     for (const number of numbers(40)) {
-      await producer.send({ topic: 'orders', messages: [order(number)] }).catch((error) => console.error('not written:', error.message))
+      await producer.send({ topic: 'orders', messages: [order(number)] }).catch((error) => console.error('write failed:', error.message))
       await sleep(20)
     }
     await producer.disconnect()

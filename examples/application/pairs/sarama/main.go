@@ -118,7 +118,7 @@ func (handle handler) ConsumeClaim(session sarama.ConsumerGroupSession, claim sa
 				return nil
 			}
 			if err := handle(session, message); err != nil {
-				log.Print("started again after: ", err)
+				log.Print("restarting after error: ", err)
 				return err
 			}
 		case <-session.Context().Done():
@@ -192,7 +192,7 @@ func inFlight() error {
 		case <-producer.Successes():
 			written++
 		case failed := <-producer.Errors():
-			log.Print("sent again: ", failed)
+			log.Print("resending after error: ", failed)
 			time.Sleep(50 * time.Millisecond)
 			producer.Input() <- failed.Msg
 		}
@@ -279,7 +279,7 @@ func ignoredError() error {
 			case <-producer.Successes():
 				isWritten = true
 			case err := <-producer.Errors():
-				log.Print("sent again: ", err)
+				log.Print("resending after error: ", err)
 			}
 		}
 	}
@@ -310,7 +310,7 @@ func newID() error {
 			number++
 			continue
 		}
-		log.Print("not committed: ", failed)
+		log.Print("commit failed: ", failed)
 		_ = producer.Close()
 		producer, err = start()
 	}
@@ -372,7 +372,7 @@ func impatient() error {
 	}
 	for number := range 40 {
 		if _, _, err := producer.SendMessage(order(number)); err != nil {
-			log.Print("not written: ", err)
+			log.Print("write failed: ", err)
 		}
 		time.Sleep(20 * time.Millisecond)
 	}

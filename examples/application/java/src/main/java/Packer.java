@@ -36,7 +36,7 @@ public final class Packer {
                     }
                     // The group is being rebalanced. After the next polls it takes commits again, or somebody else packs from the last
                     // one on.
-                    System.err.println("not committed: " + refused.getMessage());
+                    System.err.println("commit failed: " + refused.getMessage());
                     isCommitted = false;
                 }
             }

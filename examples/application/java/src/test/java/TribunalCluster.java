@@ -32,7 +32,7 @@ final class TribunalCluster implements AutoCloseable {
                 return line.substring(label.length());
             }
         }
-        throw new IOException("tribunal serve has ended before it was ready");
+        throw new IOException("tribunal serve exited before it was ready");
     }
 
     /** Runs a line of the prompt, such as {@code crash leader(orders-0)}, and returns what it prints. */
