@@ -46,8 +46,8 @@ facts! {
         /// A consumer group received a new assignment. The group leader computes the assignment in the classic protocol, and the
         /// coordinator computes a target assignment in the consumer protocol (KIP-848).
         [806] AssignmentDecided { group: GroupId, assignment: Arc<AssignmentFacts> }
-            Change "sets the {assignor} assignment of group {group}: {shares}"
-            (assignor = assignment.assignor.as_str(), shares = shares_text(assignment, ctx))
+            Change "sets assignment {epoch} of group {group} ({assignor}): {shares}"
+            (epoch = assignment.epoch, assignor = assignment.assignor.as_str(), shares = shares_text(assignment, ctx))
         /// A group member advanced to a new epoch, in which it may own the partitions in `owned` (KIP-848).
         [807] MemberReconciled { group: GroupId, member: MemberId, epoch: i32, owned: Arc<Vec<TopicPartition>> }
             Change "moves {member} of group {group} to epoch {epoch} with {owned}"

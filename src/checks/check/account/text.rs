@@ -216,6 +216,9 @@ fn wait(what: &str, span: Span) -> Option<String> {
 
 fn seconds(length: Duration) -> String {
     let tenths = length.0 / 100_000;
+    if tenths == 0 {
+        return length.to_string();
+    }
     format!("{}.{}s", tenths / 10, tenths % 10)
 }
 

@@ -17,7 +17,7 @@ pub const PRACTICE: &[Excerpt] = &[
         ],
     ),
     excerpt("outage-history.txt", "check book/scenarios/lost-write.edn", &[("violated ", "value 2"), line("FAILED: ")]),
-    excerpt("14-helpers.txt", "run 14-lag --long", &[line("e-1  ⇒ subscribes"), line("assignment of group packers for epoch 2")]),
+    excerpt("14-helpers.txt", "run 14-lag --long", &[line("e-1  ⇒ subscribes"), line("assignment 2 of group packers")]),
     excerpt(
         "15-produce.txt",
         METRICS,

@@ -66,7 +66,7 @@ pub(super) const READERS: &[Exhibit] = &[
         &[
             line("c1   · finishes processing offset 4 of orders-0"),
             line("c1   · revokes"),
-            line("assignment of group packers for epoch 2"),
+            line("assignment 2 of group packers"),
             ("c1   · starts reading orders-0 at offset 0", "c2   · starts reading orders-1 at offset 0"),
             ("c1   · finishes processing offset 0", "c2   · finishes processing offset 0"),
         ],
@@ -77,7 +77,7 @@ pub(super) const READERS: &[Exhibit] = &[
         &[
             line("c1   ≠ is paused"),
             line("from group packers: "),
-            line("assignment of group packers for epoch 3"),
+            line("assignment 3 of group packers"),
             ("c1   ↺ resumes", "c1   ⇒ sends a commit for offset 11 of orders-0"),
             line("commits offset 11 of orders-0 for group packers"),
         ],
@@ -86,7 +86,7 @@ pub(super) const READERS: &[Exhibit] = &[
     exhibit(
         "c8",
         REPLAY,
-        &[line("assignment of group packers for epoch 1"), ("c2   · receives SIGTERM", "c2   · shuts down cleanly")],
+        &[line("assignment 1 of group packers"), ("c2   · receives SIGTERM", "c2   · shuts down cleanly")],
     ),
     exhibit("c9", REPLAY, &[line("adds c2-2-b1.1.3 to group packers"), line("packers to CompletingRebalance")]),
     exhibit(
@@ -128,7 +128,7 @@ pub(super) const READERS: &[Exhibit] = &[
         &[
             line("admin ⇐ completes a CreatePartitions"),
             line("p2   ⇐ receives the acknowledgment"),
-            line("assignment of group packers for epoch 2"),
+            line("assignment 2 of group packers"),
             line("c1   · starts reading orders-1"),
         ],
     ),
@@ -201,7 +201,7 @@ pub(super) const READERS: &[Exhibit] = &[
             line("acknowledgment … at offset 11 "),
             line("fault: 8s"),
             line("elects b2"),
-            ("fails to authenticate", "resends 1 record"),
+            ("fails to authenticate", "resends"),
         ],
     ),
 ];

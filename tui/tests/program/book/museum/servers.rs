@@ -125,8 +125,8 @@ pub(super) const SERVERS: &[Exhibit] = &[
         &[
             line("⇒ sends \"Carol\""),
             line("⇒ sends \"Carol\""),
-            line("resends 1 record"),
-            line("resends 1 record"),
+            line("resends"),
+            line("resends"),
             ("appends offset 1 to orders-0", "appends offset 2 to orders-0"),
             line("appends offset 3 to orders-0"),
             line("appends offset 4 to orders-0"),

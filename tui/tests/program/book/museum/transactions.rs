@@ -67,7 +67,7 @@ pub(super) const TRANSACTIONS: &[Exhibit] = &[
         &[
             line("c1   ⇐ reads … of orders-0"),
             line("c1   ≠ is paused"),
-            line("assignment of group billing for epoch 3"),
+            line("assignment 3 of group billing"),
             line("c2   · starts reading orders-0 at offset 0"),
             line("c2   ⇐ completes commitTransaction"),
             line("c1   ↺ resumes"),
