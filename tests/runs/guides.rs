@@ -84,7 +84,10 @@ fn a_constant_question_and_one_without_its_moment_are_found() {
         "{missing:?}"
     );
     let late = with("after = \"p1 ack 1\"\nask = \"leader of orders-0\"\nby = \"0.5s\"\n");
-    assert!(late.iter().any(|mistake| mistake.contains("the guide stop is reached after the time that its question asks about")), "{late:?}");
+    assert!(
+        late.iter().any(|mistake| mistake.contains("the guide stop is reached after the time that its question asks about")),
+        "{late:?}"
+    );
 }
 
 #[test]

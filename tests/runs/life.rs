@@ -102,7 +102,10 @@ send = [{ at = "2.1s", key = "a" }, { at = "2.2s", key = "b" }, { at = "3.1s", k
         let waits = "read_committed consumers must wait until its transaction ends";
         format!("advances the high watermark to {end}, so the record is replicated, but {waits}")
     };
-    assert_eq!(leaders(b"a"), ["opens a transaction for producer 0 (epoch 0), starting with this record", &replicated(1), committed]);
+    assert_eq!(
+        leaders(b"a"),
+        ["opens a transaction for producer 0 (epoch 0), starting with this record", &replicated(1), committed]
+    );
     let appended = "appends the record at offset 1 in epoch 0, as part of a transaction by producer 0 (epoch 0)";
     assert_eq!(leaders(b"b"), [appended, &replicated(2), committed]);
     let aborted = "aborts the record's transaction (producer 0, epoch 2) with a marker at offset 4, \

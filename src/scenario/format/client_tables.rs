@@ -109,7 +109,11 @@ pub(in crate::scenario) const LOAD: TableSpec = TableSpec {
         may("from", Shape::Time, "The time at which the load starts. Default: 0s."),
         may("until", Shape::Time, "The time at which the load ends. Default: the end of the run."),
         must("rate", Shape::Rate, "The average number of records per second, which may be less than 1."),
-        may("keys", Shape::Whole(0, KEYS_MAX), "The number of distinct record keys, or 0 to send records without keys. Default: 16."),
+        may(
+            "keys",
+            Shape::Whole(0, KEYS_MAX),
+            "The number of distinct record keys, or 0 to send records without keys. Default: 16.",
+        ),
         may("value-bytes", Shape::Whole(0, 1_048_576), "The minimum size of a value in bytes. Default: 0."),
         may("tombstones", Shape::Whole(0, 1_000), "The number of tombstones per thousand records. Default: 0."),
         may(

@@ -30,7 +30,11 @@ pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
         may("pause", Shape::Side, "Pauses these processes."),
         may("resume-after", Shape::Time, "The time after which the paused processes resume."),
         may("cut", Shape::Pair(&Shape::Side), "Creates a network partition that drops all messages between two sets of processes."),
-        may("one-way", Shape::Truth, "Whether `cut` drops only the messages from the first set of processes to the second set. Default: false."),
+        may(
+            "one-way",
+            Shape::Truth,
+            "Whether `cut` drops only the messages from the first set of processes to the second set. Default: false.",
+        ),
         may(
             "flap-every",
             Shape::Time,

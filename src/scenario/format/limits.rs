@@ -59,7 +59,10 @@ pub(in crate::scenario) fn check(root: &ReadTable<'_>, scenario: &Scenario) -> R
         return refuse("producers", what, "reduce a `rate`, or choose an earlier `until`");
     }
     if bytes > BYTES_MAX {
-        let what = format!("the producers' `load` settings would write {} MiB across all replicas, but the limit is 4,096 MiB", bytes >> 20);
+        let what = format!(
+            "the producers' `load` settings would write {} MiB across all replicas, but the limit is 4,096 MiB",
+            bytes >> 20
+        );
         return refuse("producers", what, "reduce `value-bytes`, or send fewer records");
     }
     Ok(())

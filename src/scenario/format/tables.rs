@@ -100,7 +100,11 @@ pub(in crate::scenario) const SCENARIO: TableSpec = TableSpec {
             Shape::Tables(&RULE),
             "Alternative versions of the scenario, each with different settings and its own expected result.",
         ),
-        may("guide", Shape::Tables(&GUIDE), "The points at which the lesson's guide pauses the run to show an explanation or a question."),
+        may(
+            "guide",
+            Shape::Tables(&GUIDE),
+            "The points at which the lesson's guide pauses the run to show an explanation or a question.",
+        ),
     ],
 };
 

@@ -116,7 +116,8 @@ impl Clients<'_, '_> {
         let target = over.get("topic", |item| scope.topic_or_partition(item))?;
         let above = over.get("above", |item| item.whole(i64::MIN, i64::MAX))?;
         let Some((topic, partition)) = target else {
-            let given = own.first().or(of_producer.first()).expect("a `writes` setting must exist if the `writes` table is missing");
+            let given =
+                own.first().or(of_producer.first()).expect("a `writes` setting must exist if the `writes` table is missing");
             let wrong = given.bad_key("`writes` requires a topic");
             return Err(wrong.help(format!("also set `{WRITING}topic`")));
         };

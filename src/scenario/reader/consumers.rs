@@ -270,8 +270,10 @@ fn refuse_as_kafka(configured: &Configured<'_>, config: &ConsumerConfig, table: 
         });
         return classic.map_or(Ok(()), |(_, given)| {
             let wrong = given.bad_key(format!("`{}` cannot be set when group.protocol=consumer", given.key));
-            Err(wrong.help("the group coordinator controls this value, so set the corresponding `group.consumer.*` key in the broker \
-             configuration"))
+            Err(wrong.help(
+                "the group coordinator controls this value, so set the corresponding `group.consumer.*` key in the broker \
+             configuration",
+            ))
         });
     }
     // Only group members send heartbeats, so Kafka compares the heartbeat interval with the session timeout only if the consumer

@@ -156,7 +156,9 @@ impl Verdict {
     pub fn kept_by_none(self, tried: &[Vec<String>]) -> Self {
         let tried: Vec<String> = tried.iter().map(|settings| settings.join(" and ")).collect();
         let text = match tried.as_slice() {
-            [] => "No configuration change prevents this failure, because the settings that would help are already in use.".to_owned(),
+            [] => {
+                "No configuration change prevents this failure, because the settings that would help are already in use.".to_owned()
+            }
             tried => format!("No fix was found. These settings did not help with the same seed: {}.", tried.join("; ")),
         };
         self.with_fix(Some(Fix::without_settings(text)))

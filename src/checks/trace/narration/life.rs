@@ -290,7 +290,10 @@ impl Life<'_> {
                 let is_first = is_holder && *first <= offset && self.is_just_appended(event);
                 if is_first {
                     self.transaction = Some(*producer);
-                    self.add(event, &format!("opens a transaction for producer {producer} (epoch {epoch}), starting with this record"));
+                    self.add(
+                        event,
+                        &format!("opens a transaction for producer {producer} (epoch {epoch}), starting with this record"),
+                    );
                 }
             }
             LogFact::TransactionEnded { partition: of, producer, epoch, marker, is_committed, .. } if *of == partition => {

@@ -83,11 +83,7 @@ pub(super) const READERS: &[Exhibit] = &[
         ],
     ),
     exhibit("c7", REPLAY, &[line("c1   ✖"), ("to group packers as static member till", "PreparingRebalance")]),
-    exhibit(
-        "c8",
-        REPLAY,
-        &[line("assignment 1 of group packers"), ("c2   · receives SIGTERM", "c2   · shuts down cleanly")],
-    ),
+    exhibit("c8", REPLAY, &[line("assignment 1 of group packers"), ("c2   · receives SIGTERM", "c2   · shuts down cleanly")]),
     exhibit("c9", REPLAY, &[line("adds c2-2-b1.1.3 to group packers"), line("packers to CompletingRebalance")]),
     exhibit(
         "c10",
