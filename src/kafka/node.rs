@@ -1,13 +1,12 @@
 //! A server process, which runs a broker, a controller or both (`process.roles=broker,controller`).
 //!
 //! A node's roles follow from its process ID and the list of quorum voters: a broker that is listed as a voter also runs a
-//! controller. Such a combined node routes each request according to the type of connection on which it arrives. Quorum traffic and
-//! requests from brokers to the controller go to the controller, and all other requests go to the broker. The two roles share one
-//! disk, on which the controller has separate files, and they always stop or crash together. The broker in a combined node does not
-//! fetch metadata, because the controller passes committed metadata to it directly.
+//! controller. Such a combined node routes each request according to the type of connection on which it arrives. The controller
+//! receives quorum traffic and the requests that brokers address to it. The broker receives all other requests. The two roles share
+//! one disk, on which the controller has separate files. Both roles always stop or crash together. The broker in a combined node
+//! does not fetch metadata, because the controller passes committed metadata to it directly.
 //!
-//! Invariant: apart from its configuration and state machines, a node only keeps track of which metadata it has passed to the
-//! broker.
+//! Invariant: a node stores only its configuration, its state machines and its progress in passing metadata to the broker.
 //!
 //! Source: Kafka's `KafkaRaftServer` and `SharedServer`.
 

@@ -54,8 +54,8 @@ impl Handler<IncrementalAlterConfigsRequest> for Controller {
 /// Accepts or rejects all changes to each resource as a unit.
 ///
 /// An unknown resource causes UNKNOWN_TOPIC_OR_PARTITION or BROKER_ID_NOT_REGISTERED. An unknown key or an invalid value causes
-/// INVALID_CONFIG. With `elr` enabled, setting `min.insync.replicas` on a single broker or removing its cluster-wide value also
-/// causes INVALID_CONFIG. A duplicate key or a broker key that requires a restart causes INVALID_REQUEST.
+/// INVALID_CONFIG. With `elr` enabled, an attempt to set `min.insync.replicas` on a single broker or to remove the cluster-wide
+/// value also causes INVALID_CONFIG. A duplicate key or a broker key that requires a restart causes INVALID_REQUEST.
 pub(super) fn decide_changes(basis: &Basis<'_>, request: &IncrementalAlterConfigsRequest) -> Vec<ItemDecision> {
     let mut refused: SortedMap<&ConfigResource, ErrorCode> = SortedMap::new();
     for (index, change) in request.changes.iter().enumerate() {
@@ -64,7 +64,7 @@ pub(super) fn decide_changes(basis: &Basis<'_>, request: &IncrementalAlterConfig
         let is_second = before.into_iter().any(|other| other.resource == change.resource && other.key == change.key);
         let valid = if is_second { Err(ErrorCode::InvalidRequest) } else { validate_change(basis, change) };
         if let Err(code) = valid {
-            // One invalid change rejects all changes to the resource, because a partial update could produce an unintended
+            // If one change is invalid, reject all changes to the resource, because a partial update could produce an unintended
             // configuration.
             refused.entry(&change.resource).or_insert(code);
         }

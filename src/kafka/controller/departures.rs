@@ -28,12 +28,13 @@ pub(super) fn decide_unclean_shutdown(basis: &Basis<'_>, broker: BrokerId) -> Ve
 
 /// Tries to elect the newly unfenced `broker` as the leader of partitions that have no leader.
 pub(super) fn decide_unfenced_partitions(basis: &Basis<'_>, broker: BrokerId) -> Vec<MetadataRecord> {
-    // Unfencing does not add the broker to any ISR. Each leader proposes the addition once the broker has caught up (KIP-497).
+    // Unfencing does not add the broker to any ISR. Each partition leader asks to add the broker to the ISR once the broker has
+    // caught up (KIP-497).
     decide(basis, Electorate::new(basis).with(broker), basis.image.leaderless(), None)
 }
 
-/// Removes `broker` from the ISR of each partition in `lost` and revokes its leadership of those partitions, because its replicas
-/// are on a failed disk.
+/// Removes `broker` as leader and ISR member of the partitions in `lost`, because the broker's replicas of those partitions are on
+/// a failed disk.
 pub(super) fn decide_offline_partitions(basis: &Basis<'_>, broker: BrokerId, lost: &[TopicPartition]) -> Vec<MetadataRecord> {
     decide(basis, Electorate::new(basis).without(broker), lost.iter().copied(), Some(broker))
 }

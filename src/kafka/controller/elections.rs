@@ -53,8 +53,8 @@ pub(super) struct Electorate<'a> {
     variants: Variants,
     acceptable: BrokerSet,
     unclean_shutdown: Option<BrokerId>,
-    /// The cached election settings of the most recently used topic. One entry is enough because partitions are processed in topic
-    /// order.
+    /// The cached election settings of the most recently used topic. The cache needs only one entry, because partitions are
+    /// processed in topic order.
     latest: Option<(TopicId, TopicRule)>,
 }
 
@@ -141,7 +141,7 @@ impl<'a> Electorate<'a> {
         let mut elr = elr::eligible(facts, target.isr, replicas, rule);
         // Run the election even for an ISR-only change, because the leader itself may have left the ISR.
         let (leader, is_unclean) = self.elect(partition, facts, &target, elr, election);
-        // Without eligible leader replicas, the last member stays in the ISR even if it is down, because no other replica is known
+        // Without eligible leader replicas, the last member stays in the ISR even if it is down. No other replica is known
         // to have all committed records.
         let mut isr = Some(target.isr).filter(|isr| !isr.is_empty() || self.has_elr).unwrap_or(facts.isr);
         if let Some(elected) = leader.filter(|elected| Some(*elected) != facts.leader) {
@@ -198,7 +198,7 @@ impl<'a> Electorate<'a> {
         if clean.is_some() {
             return (clean, false);
         }
-        // The last known leader probably has all committed records, but that is not guaranteed, so this election still counts as
+        // The last known leader is likely, but not certain, to have all committed records, so this election still counts as
         // unclean (KIP-966).
         let is_fallback_known = |broker: &BrokerId| self.has_elr && target.replicas.contains(broker) && is_acceptable(broker);
         let last_known = elr::fallback(facts, target.isr, elr).filter(is_fallback_known);

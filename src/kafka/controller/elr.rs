@@ -1,7 +1,7 @@
 //! Eligible leader replicas (ELR), which are replicas outside the ISR that still have all committed records (KIP-966).
 //!
-//! The high watermark does not advance while the ISR is smaller than `min.insync.replicas`. A replica that leaves such an
-//! undersized ISR therefore still has every committed record, so the controller can safely elect it later.
+//! The high watermark does not advance while the ISR is smaller than `min.insync.replicas`. A replica that leaves the ISR during
+//! that period still has every committed record, so the controller can safely elect it later.
 //!
 //! The ELR is empty while the ISR has at least `min.insync.replicas` members. When the ISR is smaller than `min.insync.replicas`, a
 //! replica that leaves the ISR joins the ELR. The replica stays eligible until it rejoins the ISR, the ISR reaches the minimum size
@@ -54,8 +54,7 @@ pub(super) fn last_known(facts: &PartitionFacts, leader: NewLeader, isr: BrokerS
     if !is_on || has_leader {
         return BrokerSet::EMPTY;
     }
-    // Record the last known leader when the partition loses its leader, and keep that value for as long as the partition has no
-    // leader.
+    // When the partition loses its leader, remember that broker as the last known leader until a new leader is elected.
     let lost = facts.leader.filter(|_| isr.is_empty()).map(|leader| BrokerSet::EMPTY.with(leader));
     let remembered = lost.unwrap_or(facts.last_known_elr);
     remembered.iter().filter(|broker| replicas.contains(*broker)).collect()
@@ -77,8 +76,8 @@ pub(super) fn decide_clearing(image: &MetadataImage) -> Option<Vec<MetadataRecor
     Some(image.partitions_with_elr().map(forget).collect())
 }
 
-/// Clears the ELR and last known leader of every partition whose topic had its `min.insync.replicas` changed. A cluster-wide change
-/// affects all topics.
+/// Clears the ELR and last known leader of every partition that is affected by a change to `min.insync.replicas`. A cluster-wide
+/// change affects all topics.
 ///
 /// A partition with an empty ISR is then left with no election candidate. Even after its replicas return, the partition has no
 /// leader until an operator requests an unclean election.

@@ -1,10 +1,10 @@
 //! Persists the offset up to which the controller's events have been emitted, so that no events are lost in a crash.
 //!
 //! A decision is written to disk before its events are emitted. If the controller crashed between those two steps, the cluster
-//! would act on a decision that is missing from the trace. To detect that gap, the controller uses a file to record the offset up
-//! to which it has emitted events. The controller appends to that file after emitting a decision's events and before any other
-//! process learns of the decision. The file is never flushed, so the most recent events may be emitted again after a power failure,
-//! which is harmless. Standby controllers also update the file, because the events are emitted before followers learn of a commit.
+//! would act on a decision that is missing from the trace. To detect that gap, the controller stores the end offset of the emitted
+//! events in a file. The controller appends to that file after emitting a decision's events and before any other process learns of
+//! the decision. The file is never flushed, so the most recent events may be emitted again after a power failure. Such duplicates
+//! are harmless. Standby controllers also update the file, because the events are emitted before followers learn of a commit.
 //!
 //! Kafka differs: Kafka has no trace, so it does not need this file.
 
@@ -33,7 +33,7 @@ pub(super) fn restart(end: Offset, cx: &mut Context<'_>) -> Result<(), StorageEr
     write(end, cx)
 }
 
-/// Records that the events for all offsets below `end` have been emitted.
+/// Notes that the events for all offsets below `end` have been emitted.
 pub(super) fn write(end: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
     cx.append(FILE, Bytes::copy_from_slice(&end.0.to_le_bytes())).map(|_| ())
 }

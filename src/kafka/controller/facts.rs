@@ -56,7 +56,8 @@ pub(super) fn facts_of(changes: &[AppliedChange], image: &MetadataImage) -> Vec<
             }
             Change::TopicDeleted { topic, .. } => facts.push(ControllerFact::TopicDeleted { topic: *topic }),
             Change::PartitionCreated(partition, now) => {
-                // Partitions were added to an existing topic. Emit only one event per topic for the addition.
+                // Partitions were added to an existing topic. Emit one event per topic, regardless of how many partitions were
+                // added.
                 if new_topics.insert(partition.topic) {
                     let topic = image.topic(partition.topic);
                     facts.extend(
@@ -156,9 +157,9 @@ fn created(topic: TopicId, image: &MetadataImage) -> Option<ControllerFact> {
     Some(ControllerFact::TopicCreated { topic: Arc::new(facts) })
 }
 
-/// Returns an election event if the partition's leader changed or was lost. A new leader epoch caused only by removing replicas is
-/// not an election. The election is clean if the new leader was in the ISR or ELR, or if it joined the ISR in the change that
-/// completed a reassignment. Losing the leader also counts as clean.
+/// Returns an election event if the partition's leader changed or was lost. A leader epoch bump does not count as an election if
+/// its only cause is the removal of replicas. The election is clean if the new leader was in the ISR or ELR, or if it joined the
+/// ISR in the change that completed a reassignment. The loss of a leader is also reported as a clean election.
 fn elected(partition: TopicPartition, before: &PartitionFacts, now: &PartitionFacts) -> Option<ControllerFact> {
     let was_safe = |leader| before.isr.union(before.elr).contains(leader) || is_move_done(before, now);
     let clean = now.leader.is_none_or(was_safe);

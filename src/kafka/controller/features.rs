@@ -11,7 +11,7 @@
 //! See KIP-584 and KIP-778, and Kafka's `FeatureControlManager` and `BootstrapMetadata`.
 //!
 //! Kafka differs: Kafka ties most of these behaviors to `metadata.version` and requires downgrades to be requested explicitly.
-//! Kafka brokers also report the levels that they support, whereas every simulated broker supports every level.
+//! Kafka brokers also report their supported levels. Simulated brokers do not need to, because they support every level.
 
 use super::admin::ItemDecision;
 use super::basis::Basis;
@@ -35,7 +35,7 @@ impl Handler<UpdateFeaturesRequest> for Controller {
     }
 }
 
-/// Returns the feature level records that start a new cluster's log.
+/// Returns the initial feature level records for a new cluster's log.
 pub(super) fn bootstrap(variants: &Variants) -> Vec<MetadataRecord> {
     let level = |name: &str| {
         let level = variants.level(name).expect("every feature is a variant with a named value");

@@ -17,7 +17,7 @@
 //!
 //! # Decisions
 //!
-//! The controller makes every decision in the same way. A `decide` function takes the metadata image and a request, and returns
+//! Every controller decision follows the same steps. A `decide` function takes the metadata image and a request, and returns
 //! records and a response. The controller immediately appends the records to the log and applies them to its image. However, the
 //! controller emits the events and sends the response only after the records are committed. Each decision therefore builds on all
 //! earlier decisions, and no client ever sees a decision that could still be lost.

@@ -70,8 +70,8 @@ fn decide_alter_partition(
             let election = electorate.usual_election(partition.topic);
             let change = electorate.change(partition, facts, WantedState { isr, ..WantedState::same(facts) }, election);
             let now = change.as_ref().map_or_else(|| state(facts), |change| state(&change.applied_to(facts)));
-            // The controller writes the valid ISR change but responds with an error, so that the former leader reads the new
-            // metadata before sending another proposal (`ReplicationControlManager.alterPartition`).
+            // The controller writes the valid ISR change but responds with an error. The error makes the former leader read the new
+            // metadata before it sends another proposal (`ReplicationControlManager.alterPartition`).
             let is_deposed = change.is_some() && now.leader != Some(request.broker);
             changes.extend(change);
             if is_deposed { Err(ErrorCode::NewLeaderElected) } else { Ok(now) }

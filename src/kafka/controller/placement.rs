@@ -3,12 +3,12 @@
 //! The placer stripes replicas across racks, and across the brokers in each rack, from random starting points. For each new
 //! partition, the starting point advances by one rack and one broker. The first replica becomes the leader and is always on an
 //! unfenced broker. The remaining replicas are taken from each rack in round-robin order, so that the partition spans as many racks
-//! as possible. Within a rack, fenced brokers are used last. After every unfenced broker has been chosen as a leader once, the
+//! as possible. Within a rack, fenced brokers are used last. Once each unfenced broker has been chosen as a leader, the
 //! placer shuffles the racks and brokers to avoid repeating the same assignments. Brokers with no rack are treated as a single
 //! rack.
 //!
-//! Invariant: a partition never has two replicas on the same broker. A rack gets a second replica of a partition only after every
-//! rack that has an available broker has received one replica.
+//! Invariant: a partition never has two replicas on the same broker. No rack gets a second replica of a partition until every rack
+//! with an available broker has one replica.
 //!
 //! See Kafka's `StripedReplicaPlacer`.
 

@@ -1,8 +1,8 @@
 //! Partition reassignment, which moves replicas between brokers (KIP-455).
 //!
 //! The controller first adds the new replicas to the partition's assignment, and the new replicas start fetching from the leader.
-//! Once the target replicas are in sync, the controller removes the old replicas. Every partition change checks whether a
-//! reassignment can complete (see [`super::elections`]).
+//! Once the target replicas are in sync, the controller removes the old replicas. On every partition change, the controller checks
+//! whether a reassignment can complete (see [`super::elections`]).
 //!
 //! Invariant: during a reassignment, the partition has both the old and the new replicas. `adding` lists the replicas being added,
 //! and `removing` lists the replicas being removed. Canceling a reassignment restores the original replicas.
@@ -68,9 +68,9 @@ fn start_reassignment(basis: &Basis<'_>, facts: &PartitionFacts, wanted: &[Broke
     let adding: BrokerSet = target.iter().filter(|broker| !current.contains(*broker)).collect();
     let removing: BrokerSet = current.iter().filter(|broker| !target.contains(*broker)).collect();
     let replicas = wanted.iter().copied().chain(removing.iter()).collect();
-    // If an earlier request started the same reassignment, the new replicas are already in the assignment, so the retry has nothing
-    // to add. In that case, keep the previous `adding` list, as Kafka does, so that a cancellation can still identify the new
-    // replicas.
+    // If an earlier request started the same reassignment, the new replicas are already in the assignment. The retry then has
+    // nothing to add. In that case, keep the previous `adding` list, as Kafka does, so that a cancellation can still identify the
+    // new replicas.
     let unless_empty = |new: BrokerSet, old: BrokerSet| if new.is_empty() { old } else { new };
     let (adding, removing) = (unless_empty(adding, facts.adding), unless_empty(removing, facts.removing));
     Ok(WantedState { isr: facts.isr, replicas, adding, removing })

@@ -27,7 +27,7 @@ use tribunal_model::time::{Duration, Instant, Timers};
 /// The maximum number of elections per round, which limits the size of the record batch. Kafka also hard-codes this limit.
 const MAX_ELECTIONS_PER_ROUND: usize = 1_000;
 
-/// The delay before the next round if a round reached the election limit. Kafka also hard-codes this delay.
+/// The delay between two rounds of elections when the first round hits the election limit. Kafka also hard-codes this delay.
 const AFTER_FULL_ROUND: Duration = Duration::from_millis(10);
 
 /// The active controller's periodic tasks.

@@ -42,7 +42,7 @@ impl Handler<CreateAclsRequest> for Controller {
         }
         let decide = |acl: &Acl| {
             let is_named = !acl.name.is_empty() && (acl.kind != ResourceKind::Cluster || acl.name == CLUSTER_NAME);
-            // Creating an existing ACL succeeds without writing another record.
+            // If the ACL already exists, the request succeeds and no record is written.
             let record = (!self.written.acls().contains(acl)).then(|| MetadataRecord::Acl(Arc::new(acl.clone()), true));
             let result =
                 if is_named && acl.principal.contains(':') { Ok(Vec::from_iter(record)) } else { Err(ErrorCode::InvalidRequest) };

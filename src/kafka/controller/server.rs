@@ -38,7 +38,7 @@ pub struct Controller {
     pub(super) committed: Arc<MetadataImage>,
     /// The exclusive end offset of the records applied to the committed image, including control records.
     pub(super) applied: Offset,
-    /// The offset below which all events have been emitted by this or another controller.
+    /// All events below this offset have been emitted, either by this controller or by another controller.
     pub(super) emitted_end: Offset,
     /// The committed changes at or after `emitted_end` that were applied while this controller was not active.
     pub(super) unemitted: Vec<AppliedChange>,

@@ -23,7 +23,7 @@ pub(super) struct Sessions {
     progress: SortedMap<BrokerId, BrokerProgress>,
 }
 
-/// A broker's metadata progress during its current session.
+/// Tracks how much metadata a broker has applied during its current session.
 #[derive(Clone, Copy, Debug, Default)]
 struct BrokerProgress {
     /// The end offset of the metadata that the broker has applied.
@@ -74,7 +74,7 @@ impl Sessions {
         })
     }
 
-    /// Removes and returns a broker whose session has expired. Subsequent events record the broker's last heartbeat as their cause.
+    /// Removes and returns a broker whose session has expired. The broker's last heartbeat becomes the cause of subsequent events.
     pub(super) fn pop_expired(&mut self, cx: &mut Context<'_>) -> Option<BrokerId> {
         let (broker, trail) = self.ends.pop_due(cx.mono())?;
         cx.resume(trail);

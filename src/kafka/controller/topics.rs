@@ -39,9 +39,9 @@ const MAX_PARTITIONS_PER_REQUEST: u64 = 10_000;
 /// The maximum number of partitions in a cluster. Kafka differs: Kafka has no such limit, but the simulator needs one because it
 /// runs every broker in a single process.
 pub const CLUSTER_PARTITIONS_MAX: u64 = 50_000;
-/// The maximum length of a topic name. The name is limited because it is part of each partition's directory name.
+/// The maximum length of a topic name. The length of a name is limited because it is part of each partition's directory name.
 const MAX_NAME_CHARS: usize = 249;
-/// The name of the metadata log's topic, which clients cannot create.
+/// The topic name of the metadata log. Clients cannot create a topic with this name.
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
 impl Handler<CreateTopicsRequest> for Controller {

@@ -91,8 +91,8 @@ impl TryHandler<DeleteGroupsRequest> for GroupCoordinator {
 }
 
 impl GroupCoordinator {
-    /// Describes a group that uses the given protocol. Returns GROUP_ID_NOT_FOUND if the group does not exist. As in Kafka, a group
-    /// that uses the other protocol causes the same error. Errors from `shard_of` are propagated.
+    /// Describes a group that uses the given protocol. Returns GROUP_ID_NOT_FOUND if the group does not exist. As in Kafka, that
+    /// error is also returned if the group uses a different protocol. Errors from `shard_of` are propagated.
     fn describe(&mut self, id: &GroupId, kind: GroupKind, ctx: &CoordinatorContext<'_, '_>) -> Result<DescribedGroup, ErrorCode> {
         let shard_id = self.shard_of(id, ctx)?;
         let shard = self.shard_mut(shard_id);

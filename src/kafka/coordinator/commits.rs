@@ -51,8 +51,8 @@ impl TryHandler<OffsetFetchRequest> for GroupCoordinator {
     ) -> Result<(), ErrorCode> {
         let shard_id = self.shard_of(&request.group, ctx)?;
         let shard = self.shard_mut(shard_id);
-        // Only the consumer protocol validates the sender of an OffsetFetch request. A member with a stale epoch could otherwise
-        // start consuming partitions that now have a new owner (KIP-848).
+        // The sender of an OffsetFetch request is validated only under the consumer protocol. A member with a stale epoch could
+        // otherwise start consuming partitions that now have a new owner (KIP-848).
         if let Some(Group::Consumer(group)) = shard.groups.get(&request.group) {
             group.check_fetch(request.member.as_ref())?;
         }
@@ -153,8 +153,8 @@ impl GroupCoordinator {
             return Ok(());
         }
         let end = self.append(shard_id, &records, ctx)?;
-        // Respond only after the records are replicated. Otherwise a new coordinator could return an offset older than the
-        // acknowledged offset.
+        // Respond only after the records are replicated. Otherwise a new coordinator could return an older offset than the one that
+        // was acknowledged.
         let reply = Some(PendingReply { reply_to, response, request: request.clone().into() });
         self.park(shard_id, end, OnCommit::Offsets { records, facts, reply }, ctx);
         Ok(())
@@ -178,8 +178,8 @@ impl GroupCoordinator {
             None => Err(ErrorCode::GroupIdNotFound),
             Some(Group::Classic(group)) => {
                 group.check_commit(&request.member, request.instance.as_ref(), request.epoch, rules)?;
-                // A commit counts as a heartbeat, except while the member is waiting for a JoinGroup or SyncGroup response, when
-                // other timeouts apply.
+                // A commit counts as a heartbeat, except while the member is waiting for a JoinGroup or SyncGroup response. Other
+                // timeouts apply during that wait.
                 if let Some(member) = group
                     .members()
                     .get(&request.member)

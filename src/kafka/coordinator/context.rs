@@ -34,7 +34,7 @@ pub struct CoordinatorContext<'a, 'c> {
     pub offsets_topic: Option<(TopicId, u32)>,
     /// The topic ID and partition count of `__transaction_state`, or `None` until the topic exists.
     pub transactions_topic: Option<(TopicId, u32)>,
-    /// The cluster metadata, which identifies the partition leaders that receive transaction markers.
+    /// The cluster metadata, used to find the partition leaders when sending transaction markers.
     pub image: &'a MetadataImage,
     /// The producer IDs that this broker may hand out.
     pub producer_ids: &'a mut ProducerIds,

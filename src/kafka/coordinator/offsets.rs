@@ -28,7 +28,7 @@ pub struct StoredOffset {
 /// The starting point of the retention period for a group's offsets (KIP-211), based on Kafka's `OffsetExpirationCondition`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExpirationBase {
-    /// The retention period of all offsets starts at the given time, when the group became empty.
+    /// The retention period of all offsets starts when the group became empty. The value is that point in time.
     Since(Timestamp),
     /// The retention period of each offset starts when that offset is committed.
     SinceCommit,
@@ -91,9 +91,9 @@ impl GroupOffsets {
     /// Returns the offsets whose retention period has elapsed.
     ///
     /// Since KIP-211, offsets for subscribed topics never expire, and the retention period of other offsets starts at
-    /// `expiration_base`. As in Kafka, an offset that is committed to a long-empty group, for example by an offset reset, can
-    /// therefore expire at the next check. Before KIP-211, the retention period started at each commit, even if the group was
-    /// active.
+    /// `expiration_base`. If a group has been empty for a long time, a newly committed offset (from an offset reset, for example)
+    /// can therefore expire at the next check, as in Kafka. Before KIP-211, the retention period started at each commit, even if
+    /// the group was active.
     pub fn expired(
         &self,
         rule: OffsetExpiry,

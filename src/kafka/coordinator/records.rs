@@ -1,5 +1,5 @@
 //! The records of `__consumer_offsets`, which have the same types as in Kafka. The topic is compacted, so the latest record for a
-//! key holds the current state, and a record without a value (a tombstone) deletes that state.
+//! key holds the current state. A record without a value (a tombstone) deletes that state.
 //!
 //! Invariant: [`GroupRecord::decode`] is the inverse of [`GroupRecord::encode`]. Decoding returns a [`StorageError`] for any other
 //! input and never panics.
@@ -29,7 +29,7 @@ pub enum GroupRecord {
     Offset(GroupId, NamedPartition, Option<StoredOffset>),
     /// A classic group and its members (`GroupMetadata`).
     Classic(GroupId, Option<Arc<GroupMetadataValue>>),
-    /// One of the records that together store a consumer-protocol group.
+    /// A record that stores part of the state of a consumer-protocol group.
     Consumer(GroupId, ConsumerRecord),
 }
 

@@ -34,7 +34,7 @@ pub(super) trait TryHandler<R> {
     fn try_handle(&mut self, request: &R, reply_to: ReplyTo, ctx: &mut CoordinatorContext<'_, '_>) -> Result<(), ErrorCode>;
 }
 
-/// A request from a classic member that requires the group to exist.
+/// A classic protocol request that is valid only for an existing group.
 #[derive(Clone, Copy)]
 enum MemberRequest<'a> {
     Sync(&'a SyncGroupRequest),
@@ -183,8 +183,8 @@ impl GroupCoordinator {
         }
     }
 
-    /// Creates a classic group when its first member joins. Returns UNKNOWN_MEMBER_ID if the member already has an ID, which must
-    /// come from an earlier group with the same name.
+    /// Creates a classic group when its first member joins. Returns UNKNOWN_MEMBER_ID if the member already has an ID. Such an ID
+    /// can only come from an earlier group with the same name.
     fn create_classic_group(
         &mut self,
         shard_id: TopicPartition,
@@ -294,8 +294,8 @@ impl GroupCoordinator {
         decision: Decision<()>,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<Option<Offset>, ErrorCode> {
-        // A migration writes the old group's tombstone and the new group's records in one batch, so that a coordinator replaying
-        // the log always finds the group under exactly one protocol.
+        // A migration writes the old group's tombstone and the new group's records in one batch. A coordinator that replays the log
+        // therefore always finds the group under exactly one protocol.
         let was_classic = matches!(self.shard_mut(shard_id).groups.get(id), Some(Group::Classic(_)));
         let mut records: Vec<GroupRecord> = if was_classic { vec![GroupRecord::Classic(id.clone(), None)] } else { Vec::new() };
         records.extend(decision.records.iter().map(|record| GroupRecord::Consumer(id.clone(), record.clone())));
@@ -308,7 +308,7 @@ impl GroupCoordinator {
         let before = self.shard_mut(shard_id).groups.get(id).map(Group::status);
         if was_classic && let Some(group) = self.shard_mut(shard_id).groups.remove(id) {
             self.cancel_timers(id, &group);
-            // Make the members with pending requests rejoin, so that the upgraded group handles their requests.
+            // Force the members that have pending requests to rejoin, so that the upgraded group handles their requests.
             reject_waiting_members(group, ErrorCode::RebalanceInProgress, ctx);
         }
         for record in &records {
@@ -384,8 +384,8 @@ impl GroupCoordinator {
         let before = group.state();
         let mut out = ClassicOutcome::default();
         group.assignment_written(generation, written, ctx.classic_rules(), &mut out);
-        // Emit an event only if the write completed a rebalance. Replacing a static member also writes the group but does not
-        // change the assignment.
+        // Emit an event only if the write completed a rebalance. The group is also written when a static member is replaced, but
+        // the assignment does not change in that case.
         if before == GroupState::CompletingRebalance && group.state() == GroupState::Stable {
             let assignment = Arc::new(super::shard::classic_assignment(group, ctx.topics));
             out.facts.insert(0, GroupFact::AssignmentDecided { group: id.clone(), assignment });

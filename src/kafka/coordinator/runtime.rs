@@ -1,4 +1,4 @@
-//! The runtime that the group coordinator and the transaction coordinator share for managing the partitions of their internal
+//! The shared runtime of the group coordinator and the transaction coordinator, which manages the partitions of their internal
 //! topics.
 //!
 //! When a broker becomes the leader of a coordinator partition, the runtime replays the log in chunks to rebuild the partition's
@@ -86,8 +86,7 @@ pub(super) struct ParkedWrite<W> {
     pub(super) partition: TopicPartition,
     /// The offset after the written records. The write is committed when the high watermark reaches this offset.
     pub(super) end: Offset,
-    /// The event that caused the write. The trace also records this event as the cause of the events that are emitted when the
-    /// write commits.
+    /// The event that caused the write. Any events emitted when the write commits are also traced back to this event.
     pub(super) trail: Trail,
     pub(super) on_commit: W,
 }
@@ -177,7 +176,7 @@ impl<S: ShardState> Runtime<S> {
     }
 
     /// Defers the action `on_commit` until all records below `end` are committed. The caller must then check whether the records
-    /// are already committed, which is always the case if the partition has a single replica.
+    /// are already committed. With a single replica, records are always committed immediately.
     pub(super) fn park(
         &mut self,
         partition: TopicPartition,
@@ -198,7 +197,7 @@ impl<S: ShardState> Runtime<S> {
         self.writes.iter().filter(|(_, write)| is_committed(write)).map(|(number, _)| *number).collect()
     }
 
-    /// Removes a committed write from the pending writes, and makes the write's original cause the cause of subsequent events.
+    /// Removes a committed write from the pending writes. Subsequent events are traced back to the event that caused the write.
     /// Returns `None` if the write was already completed as a side effect of another write.
     pub(super) fn take_committed(&mut self, number: u64, ctx: &mut CoordinatorContext<'_, '_>) -> Option<ParkedWrite<S::Write>> {
         self.timers.cancel(RuntimeTimer::Commit(number).into());

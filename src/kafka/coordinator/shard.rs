@@ -26,7 +26,7 @@ use tribunal_model::record::control::ControlRecord;
 pub(super) struct CoordinatorShard {
     pub groups: SortedMap<GroupId, Group>,
     /// The committed offsets of each group, including memberless groups that have no entry in `groups` (Kafka's "simple" groups).
-    /// As in Kafka, a simple group remains until the next expiry check after its last offset is deleted.
+    /// As in Kafka, when the last offset of a simple group is deleted, the group remains until the next expiry check.
     pub offsets: SortedMap<GroupId, GroupOffsets>,
     /// The offsets that will take effect when their transactions commit.
     pub pending_offsets: PendingOffsets,
@@ -170,8 +170,8 @@ impl CoordinatorShard {
         let is_deletion = matches!(consumer_record, ConsumerRecord::Group(None));
         let group = self.groups.entry(id.clone());
         let group = group.or_insert_with(|| Group::Consumer(Box::new(ConsumerGroup::new(id.clone()))));
-        // A consumer-protocol record for a classic group means that the group was upgraded. A tombstone deletes only a group of its
-        // own protocol.
+        // If a classic group receives a consumer-protocol record, the group has been upgraded. A tombstone deletes a group only if
+        // both belong to the same protocol.
         if let Group::Classic(_) = group {
             if is_deletion {
                 return;
@@ -203,8 +203,8 @@ impl CoordinatorShard {
         }
     }
 
-    /// Removes a deleted group's offset entry if the entry is empty. A deleted group that still has offsets continues as a simple
-    /// group.
+    /// Removes a deleted group's offset entry if the entry is empty. If a deleted group still has offsets, it becomes a simple
+    /// (offsets-only) group.
     pub(super) fn remove_if_without_offsets(&mut self, record: &GroupRecord) {
         let (GroupRecord::Classic(id, None) | GroupRecord::Consumer(id, ConsumerRecord::Group(None))) = record else { return };
         if self.offsets.get(id).is_some_and(GroupOffsets::is_empty) {

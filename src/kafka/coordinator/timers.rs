@@ -102,7 +102,7 @@ impl GroupCoordinator {
                 }
                 TimerUpdate::Join(member, after) => {
                     let timer = CoordinatorTimer::Join(id.clone(), member);
-                    // Every heartbeat asks to start the join timer again, so leave a running timer unchanged instead of extending
+                    // Every heartbeat tries to start the join timer, so leave a running timer unchanged instead of extending
                     // it.
                     if self.runtime.timers.due(&timer).is_none() {
                         self.set_timer(timer, Some(after), ctx);

@@ -48,7 +48,7 @@ impl GroupCoordinator {
         // relied on producer fencing alone, which required a separate `transactional.id` for each input partition.
         let is_member = request.epoch >= 0 || !request.member.is_empty() || request.instance.is_some();
         if is_member && ctx.variants.txn_offset_fencing.is_on() {
-            // Producers do not understand errors about member epochs or missing groups, so report ILLEGAL_GENERATION, which makes
+            // Producers cannot handle errors about member epochs or missing groups, so report ILLEGAL_GENERATION. That error makes
             // the producer abort the transaction and continue.
             let as_producer = |code| match code {
                 ErrorCode::StaleMemberEpoch | ErrorCode::GroupIdNotFound => ErrorCode::IllegalGeneration,

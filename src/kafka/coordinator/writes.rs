@@ -65,7 +65,7 @@ impl From<RuntimeTimer> for CoordinatorTimer {
     }
 }
 
-/// A group coordinator write that is waiting to be committed.
+/// An uncommitted write made by the group coordinator.
 pub(super) type ParkedWrite = runtime::ParkedWrite<OnCommit>;
 
 impl GroupCoordinator {
@@ -87,7 +87,8 @@ impl GroupCoordinator {
         if self.runtime.coordinates(partition, epoch) {
             return;
         }
-        // Reload even if this broker led an earlier epoch, because another leader may have written to the log in between.
+        // Reload even if this broker was the leader in an earlier epoch, because another leader may have written to the log in
+        // between.
         self.resign(partition, ctx);
         if !self.runtime.begin(partition, epoch, CoordinatorShard::default(), ctx) {
             return;
@@ -154,7 +155,7 @@ impl GroupCoordinator {
     }
 
     /// Returns how many of the records fit in one batch of at most `max.message.bytes`. The result is at least 1 so that the caller
-    /// makes progress, and a single oversized record is rejected when it is appended.
+    /// makes progress. A single oversized record is rejected when it is appended.
     pub(super) fn count_that_fits<'r>(
         &self,
         shard_id: TopicPartition,
@@ -172,8 +173,8 @@ impl GroupCoordinator {
         fits.count().max(1)
     }
 
-    /// Performs `on_commit` once all records below `end` are committed, which happens immediately if the partition has a single
-    /// replica.
+    /// Performs `on_commit` once all records below `end` are committed. If the partition has a single replica, the records are
+    /// committed immediately.
     pub(super) fn park(
         &mut self,
         shard_id: TopicPartition,
@@ -264,7 +265,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Rejects the requests that are waiting for a write that has failed or that the next leader may truncate.
+    /// Rejects the requests that depend on a write, because the write has failed or the next leader may truncate it.
     pub(super) fn fail_write(&mut self, write: ParkedWrite, code: ErrorCode, ctx: &mut CoordinatorContext<'_, '_>) {
         ctx.resume(write.trail);
         match write.on_commit {

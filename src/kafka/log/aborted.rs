@@ -11,7 +11,7 @@ use tribunal_model::ids::{Offset, ProducerId};
 use tribunal_model::record::{BatchHeader, verify};
 use tribunal_model::sorted::SortedMap;
 
-/// Returns the base offset of the first batch for which the `aborted` list contradicts the transaction marker in `batches`.
+/// Returns the base offset of the first batch whose outcome in the `aborted` list contradicts its transaction marker in `batches`.
 pub(crate) fn misreported(batches: &[Bytes], aborted: &[(ProducerId, Offset)]) -> Option<Offset> {
     // For each producer, track the end offset of its previous transaction and the first non-empty batch of its current transaction.
     let mut producers: SortedMap<ProducerId, (Offset, Option<BatchHeader>)> = SortedMap::new();

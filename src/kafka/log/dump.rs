@@ -54,7 +54,7 @@ pub struct SegmentDump {
     /// The segment's base offset, which is also its file name.
     pub base: Offset,
     pub file: FileDump,
-    /// The batches that can be reached by following the batch headers from the start of the file.
+    /// The batches found by scanning the batch headers from the start of the file.
     pub batches: Vec<BatchDump>,
     /// Any trailing bytes that do not form a batch.
     pub rest: Option<RestDump>,
@@ -88,7 +88,7 @@ pub struct RestDump {
     pub why: StorageError,
 }
 
-/// An offset index entry, which states that the batch whose last offset is `offset` starts at `position`.
+/// An offset index entry, which maps the last offset of a batch (`offset`) to the start of that batch in the file (`position`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OffsetEntryDump {
     pub offset: Offset,

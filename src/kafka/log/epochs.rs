@@ -1,8 +1,8 @@
 //! The leader epoch cache, which stores the start offset of each leader epoch in a log.
 //!
 //! Every leader of a partition has a new epoch number, which it writes into each batch that it appends. To find where two logs
-//! diverge, a follower sends its latest epoch to the leader, and the leader responds with the offset at which that epoch ends in
-//! the leader's log (KIP-101, KIP-279). The log writes each change of the cache to disk before applying the change in memory.
+//! diverge, a follower sends its latest epoch to the leader. The leader responds with the end offset of that epoch in its own log
+//! (KIP-101, KIP-279). The log writes each cache update to disk before applying the update in memory.
 //!
 //! Invariant: epochs and start offsets are strictly increasing.
 //!

@@ -48,8 +48,8 @@ impl PartitionLog {
             return Ok(());
         }
         self.check_fence()?;
-        // After a failed flush, the operating system may have discarded the unwritten data, so a retry could succeed without
-        // persisting it. Fence the log instead of retrying.
+        // After a failed flush, the operating system may have discarded the unwritten data. A retry could then succeed even though
+        // the data never reached the disk. Fence the log instead of retrying.
         let synced = self.sync_to(to, cx);
         self.fencing(synced, cx)?;
         if to > self.flushed {

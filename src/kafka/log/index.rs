@@ -1,7 +1,7 @@
 //! The two sparse indexes of a segment. The offset index maps offsets to file positions, and the time index maps timestamps to
 //! offsets.
 //!
-//! The indexes stay small because an entry is added only for the first batch after every `index.interval.bytes` bytes. A lookup
+//! The indexes stay small because an entry is added only after another `index.interval.bytes` bytes have been written. A lookup
 //! finds the last entry at or before the target and scans the batches from there.
 //!
 //! Invariant: the keys of an index are strictly increasing. The index file and the in-memory index contain the same entries, and
@@ -107,7 +107,7 @@ impl TimeIndex {
 
     /// Adds an entry if its timestamp is later than that of the last entry, and returns the bytes to append to the index file.
     pub(super) fn push_if_later(&mut self, base: Offset, entry: TimeEntry) -> Option<[u8; 12]> {
-        // Timestamps can decrease within a log, so only the running maximum tells a lookup which records it can skip.
+        // Timestamps can decrease within a log, so a lookup needs the running maximum to decide which records to skip.
         if self.entries.last().is_some_and(|last| last.timestamp >= entry.timestamp) {
             return None;
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tribunal_model::error::StorageError;
 use tribunal_model::ids::Offset;
 
-/// Information about a log that is stored outside its partition directory.
+/// The log metadata that is stored outside the partition directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Known {
     /// The offset from the high watermark checkpoint.
@@ -14,7 +14,7 @@ pub struct Known {
     pub recovery_point: Offset,
     /// The offset from the log start offset checkpoint.
     pub log_start: Offset,
-    /// The offset from the cleaner checkpoint, at which the last cleaning pass ended. The value is `None` if the log has never been
+    /// The end offset of the last cleaning pass, as stored in the cleaner checkpoint. The value is `None` if the log has never been
     /// cleaned.
     pub cleaned: Option<Offset>,
     /// Whether the last shutdown was clean, which implies that all data was flushed.

@@ -36,7 +36,7 @@ use tribunal_model::time::{Instant, Timestamp};
 pub struct PartitionLog {
     pub(super) location: LogLocation,
     pub(super) config: TopicConfig,
-    /// The log start offset, which lies within the first segment. Records below this offset count as deleted.
+    /// The log start offset, which lies within the first segment. Any record below this offset is considered deleted.
     pub(super) start: Offset,
     /// The closed segments, oldest first.
     pub(super) closed: Arc<Vec<Arc<Segment>>>,
@@ -185,8 +185,8 @@ impl PartitionLog {
         self.config = config;
     }
 
-    /// Validates one batch and appends it as the leader of `epoch`. Assigns the offsets, the leader epoch and, with
-    /// `LogAppendTime`, the timestamp. A duplicate batch from an idempotent producer is not appended again.
+    /// Validates one batch and appends it as the leader of `epoch`. Assigns the offsets and the leader epoch, and sets the
+    /// timestamp if the topic uses `LogAppendTime`. A duplicate batch from an idempotent producer is not appended again.
     ///
     /// A batch that fails validation leaves the log unchanged and results in `MESSAGE_TOO_LARGE`, `CORRUPT_MESSAGE`,
     /// `INVALID_RECORD` or `INVALID_TIMESTAMP`. A batch from an idempotent producer can also be rejected with
@@ -211,8 +211,8 @@ impl PartitionLog {
             stamp(&valid.header, batch, Stamp { base_offset: base, leader_epoch: epoch, timestamp_type, max_timestamp });
         let facts = Arc::new(facts_of(&header, &bytes).map_err(|_| ErrorCode::InvalidRecord)?);
 
-        // Ignore the producer epoch here. If the producer has an open transaction that its coordinator does not know about, the
-        // transaction stays open and this batch becomes part of it.
+        // Ignore the producer epoch here. The producer may have an open transaction that its coordinator does not know about. In
+        // that case, the transaction stays open and this batch becomes part of it.
         let is_open = |producer| self.producers.state(producer).is_some_and(|state| state.open_since.is_some());
         let was_open = new.is_none_or(|new| is_open(new.id));
         self.write(&header, bytes, LogFact::RecordsAppended { partition, batch: facts }, cx).map_err(storage_error)?;
@@ -294,8 +294,8 @@ impl PartitionLog {
     fn try_write(&mut self, header: &BatchHeader, bytes: Bytes, fact: LogFact, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let epoch = header.leader_epoch.expect("leaders set the leader epoch, and followers reject batches without one");
         assert!(header.base_offset >= self.end_offset(), "log offsets must be increasing");
-        // Persist the epoch before its first record. A crash may then leave an extra epoch in the checkpoint for recovery to
-        // remove, but no epoch can be missing (`LeaderEpochFileCache.assign`).
+        // Persist the epoch before writing its first record. After a crash, the checkpoint may then contain an extra epoch, which
+        // recovery removes. The checkpoint never lacks an epoch (`LeaderEpochFileCache.assign`).
         if self.latest_epoch() != Some(epoch) {
             self.advance_epoch(epoch, header.base_offset, cx)?;
         }

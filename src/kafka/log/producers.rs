@@ -33,8 +33,8 @@ use tribunal_model::record::control::ControlRecord;
 use tribunal_model::record::{BatchHeader, RecordBatch};
 use tribunal_model::time::Timestamp;
 
-/// The number of batches to retain per producer. An idempotent producer has at most this many requests in flight, so the retained
-/// batches include every batch that the producer might resend (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`).
+/// The number of batches to retain per producer. An idempotent producer has at most this many requests in flight. The retained
+/// batches therefore include every batch that the producer might resend (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`).
 const KEPT_BATCHES: usize = 5;
 
 /// The metadata of a batch that has a producer ID.
@@ -70,8 +70,8 @@ impl EndMarker {
         if !header.attributes.is_control() {
             return None;
         }
-        // The cleaner removes a marker's control record only after it has removed the transaction's batches, so an empty marker
-        // batch does not end any transaction.
+        // The cleaner removes a marker's control record only after removing the transaction's batches. An empty marker batch
+        // therefore does not end any transaction.
         match ControlRecord::decode(RecordBatch::decode(batch.clone()).ok()?.records.first()?).ok()? {
             ControlRecord::Commit { coordinator_epoch } => Some(Self { is_commit: true, coordinator_epoch }),
             ControlRecord::Abort { coordinator_epoch } => Some(Self { is_commit: false, coordinator_epoch }),
@@ -222,8 +222,8 @@ impl Producers {
         state.batches.push_back(new);
     }
 
-    /// Adds each producer that appears in `older` but is missing from this state. The batches of such a producer have been deleted
-    /// from the log, but the producer may still resend them. Batches at or above `end` are ignored.
+    /// Adds each producer that appears in `older` but is missing from this state. Such a producer may still resend batches that
+    /// have been deleted from the log. Batches at or above offset `end` are ignored.
     pub(super) fn complete(&mut self, older: &Self, end: Offset) {
         for (id, state) in &older.states {
             let mut state = ProducerEntry { open_since: None, ..state.clone() };

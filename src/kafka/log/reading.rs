@@ -12,7 +12,7 @@
 //! corruption. After receiving a corrupt base offset, a consumer would continue from an offset that does not exist. A follower
 //! would discard every epoch newer than the corrupt epoch (`LeaderEpochFileCache.assign`), and would lose the information that it
 //! needs to truncate correctly. This log keeps the base offset and leader epoch of each batch in memory and verifies them on every
-//! read. A flipped bit in these two fields is therefore detected like any other corruption.
+//! read. A flipped bit in either field is therefore detected like any other corruption.
 
 use bytes::Bytes;
 
@@ -26,12 +26,12 @@ use tribunal_model::record::{BatchHeader, Record, RecordBatch};
 use tribunal_model::time::Timestamp;
 
 impl PartitionLog {
-    /// Reads whole batches, beginning with the batch that contains `from`, which may start before that offset. The returned batches
+    /// Reads whole batches, beginning with the batch that contains `from`. That batch may start before `from`. The returned batches
     /// end before `end` (exclusive) and fit into `max_bytes`, except that the first batch is returned regardless of its size.
     ///
     /// Returns `OFFSET_OUT_OF_RANGE` if `from` is below the log start offset or beyond the log end offset. Returns
-    /// `CORRUPT_MESSAGE` if the first batch is not the batch that was written at that position, and `KAFKA_STORAGE_ERROR` if the
-    /// disk fails.
+    /// `CORRUPT_MESSAGE` if the first batch differs from the batch originally written at that position, and `KAFKA_STORAGE_ERROR`
+    /// if the disk fails.
     ///
     /// Kafka differs: in Kafka, a read stops at the end of a segment, whereas this method continues into the next segment.
     pub fn read(&self, from: Offset, end: Offset, max_bytes: u32, cx: &mut Context<'_>) -> Result<Vec<Bytes>, ErrorCode> {

@@ -87,8 +87,8 @@ impl PartitionLog {
                     active: Arc::new(active),
                     epochs: EpochCache::default(),
                     producers: Arc::default(),
-                    // Only a flush may advance the recovery point. If recovery advanced it, a crash before the next flush would
-                    // leave unflushed segments that no later recovery would verify (`LogLoader.recoverLog`).
+                    // Only a flush may advance the recovery point. If recovery advanced that offset and the broker crashed before
+                    // the next flush, the unflushed segments would never be verified (`LogLoader.recoverLog`).
                     flushed: if is_whole { end } else { known.recovery_point.max(base).min(end) },
                     flushed_at: cx.mono(),
                     is_folder_unsynced: false,

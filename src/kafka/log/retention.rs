@@ -32,7 +32,7 @@ use tribunal_model::event::{LogFact, RetentionFacts, RetentionReason};
 use tribunal_model::ids::Offset;
 use tribunal_model::time::{Duration, Timestamp};
 
-/// The inputs to retention that the log does not store itself.
+/// The values that retention needs from outside the log.
 #[derive(Clone, Copy, Debug)]
 pub struct RetentionView {
     /// The high watermark. Only segments that lie entirely below this offset are deleted.
@@ -61,7 +61,7 @@ impl PartitionLog {
     /// `tests/machines/golden/retention/uncommitted_segments_are_not_deleted.script`.
     pub fn delete_due_segments(&mut self, view: RetentionView, cx: &mut Context<'_>) -> Result<bool, StorageError> {
         let start = self.start;
-        // Never delete the active segment for being below the log start offset, because that segment receives the next records.
+        // Keep the active segment even if it is below the log start offset, because the next records are appended to it.
         let below_start = |segment: &SegmentAge| segment.has_next && segment.end <= start;
         let mut any = self.delete_while(view, RetentionReason::BelowLogStart, below_start, cx)?;
         if !self.config.cleanup_policy.delete {
@@ -158,7 +158,7 @@ impl PartitionLog {
         let end = due.last().map_or(self.start, |last| last.end);
         assert!(end <= high_watermark, "retention must not delete uncommitted records");
         // Advance the log start offset before removing the segments, so that a read below that offset fails with
-        // OFFSET_OUT_OF_RANGE rather than with a missing file.
+        // OFFSET_OUT_OF_RANGE rather than with a missing-file error.
         self.move_start(end, cx)?;
         self.set_aside(0..due.len(), cx)?;
         self.flushed = self.flushed.max(end);

@@ -5,9 +5,9 @@
 //!   segment's indexes do not match its batches, the scan rebuilds the indexes and verifies the checksums as well.
 //! * Every other segment is fully verified. The scan truncates the log at the first incomplete or invalid batch and deletes all
 //!   later segments.
-//! * A log is rejected if a power failure cannot explain its state. Specifically, the scan rejects a log if the batches of a
-//!   trusted segment do not extend exactly to the end of the file, if there is a gap at or before the recovery point, or if a
-//!   segment's first batch does not match the file name.
+//! * A log is rejected if it has damage that a power failure could not have caused. Specifically, the scan rejects a log if the
+//!   batches of a trusted segment do not extend exactly to the end of the file, if there is a gap at or before the recovery point,
+//!   or if a segment's first batch does not match the file name.
 //!
 //! A valid log never has gaps between segments. Offsets can be missing within a segment only if compaction removed them, and in
 //! that case the partition directory contains a `sparse` marker file. The marker prevents recovery from mistaking a lost batch or a
@@ -184,8 +184,8 @@ impl Scan {
         Ok(torn)
     }
 
-    /// Returns the base offsets of the segments whose indexes do not match their batches. If such a segment is trusted, also
-    /// verifies its checksums.
+    /// Returns the base offsets of the segments whose indexes do not match their batches. Also verifies the checksums of any
+    /// trusted segments among them.
     fn find_stale_indexes(&mut self, cx: &mut Context<'_>) -> Result<Vec<Offset>, LoadError> {
         let last = self.segments.len().saturating_sub(1);
         let mut stale = Vec::new();
@@ -242,11 +242,11 @@ fn next_batch(segment: &Segment, mode: ReadMode, cx: &mut Context<'_>) -> Result
         return Ok(if is_first { NextBatch::Stray(header.base_offset) } else { NextBatch::Nothing(why) });
     }
     let produced = Produced::of(&header, &bytes);
-    // An invalid checksum does not truncate a trusted segment, because the records were acknowledged and a consumer or follower
+    // Do not truncate a trusted segment because of an invalid checksum. The records were acknowledged, and a consumer or follower
     // will detect the corruption.
     match damage {
         Some(why) if !is_trusted => Ok(NextBatch::Nothing(why)),
-        // A batch cannot have more records than bytes, so the header itself is corrupt.
+        // A batch's record count cannot exceed its size in bytes, so the header itself must be corrupt.
         Some(why) if u64::from(header.last_offset_delta) > bytes.len() as u64 => Ok(NextBatch::Nothing(why)),
         Some(_) => Ok(NextBatch::Batch(header, read_damaged(&header, &bytes, is_sparse), produced)),
         None => match facts_of(&header, &bytes) {

@@ -286,7 +286,8 @@ impl Segment {
         self.index_largest();
     }
 
-    /// Returns the end offset that the segment would have after removing every batch that contains an offset at or above `to`.
+    /// Returns the end offset that the segment would have after a truncation to `to`, which removes every batch that contains an
+    /// offset at or above `to`.
     pub(super) fn end_cut_at(&self, to: Offset) -> Offset {
         let keep = self.batches.partition_point(|batch| batch.last() < to);
         let last_kept = keep.checked_sub(1).and_then(|index| self.batches.get(index));

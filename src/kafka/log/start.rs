@@ -36,7 +36,8 @@ impl PartitionLog {
         Ok(true)
     }
 
-    /// Advances the log start offset. Apart from a full reset of the log, every advance goes through this method.
+    /// Advances the log start offset. Every change to the log start offset goes through this method, except for a full reset of the
+    /// log.
     pub(super) fn move_start(&mut self, to: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let old = self.start_offset();
         if to <= old {

@@ -51,7 +51,7 @@ impl PartitionLog {
         self.producers.state(producer.id).filter(|state| state.epoch == producer.epoch)?.open_since
     }
 
-    /// Returns whether the log has any batches from the producer that determine its next sequence number.
+    /// Returns whether the log has a batch that determines the producer's next sequence number.
     #[must_use]
     pub fn has_sequence_of(&self, producer: ProducerId) -> bool {
         self.producers.state(producer).is_some_and(|state| !state.batches.is_empty())
@@ -83,7 +83,7 @@ impl PartitionLog {
         self.producers.states().iter().map(described).collect()
     }
 
-    /// Appends the marker that ends a producer's transaction, as the leader of `epoch`.
+    /// Ends a producer's transaction by appending a marker as the leader of `epoch`.
     ///
     /// Returns `INVALID_PRODUCER_EPOCH` if the producer epoch is stale, `TRANSACTION_COORDINATOR_FENCED` if the coordinator epoch
     /// is stale, and `KAFKA_STORAGE_ERROR` if the disk fails.
@@ -116,8 +116,8 @@ impl PartitionLog {
     pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
         let first = self.producers.first_unstable(high_watermark).unwrap_or(high_watermark);
         // Retention may have deleted the first records of an open transaction (`UnifiedLog.maybeIncrementFirstUnstableOffset`). If
-        // the last stable offset could be below the log start offset, a consumer's position could be reset to an out-of-range
-        // offset again and again.
+        // the last stable offset could be below the log start offset, a consumer might repeatedly reset its position to an
+        // out-of-range offset.
         first.max(self.start_offset()).min(high_watermark)
     }
 

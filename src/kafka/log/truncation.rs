@@ -5,7 +5,7 @@
 //! start offset.
 //!
 //! Invariant: segments are deleted from the end backward, so a crash leaves a prefix of the log. The truncation event is emitted
-//! before any data is removed, so after a crash the log may contain more records than the event reports, but never fewer.
+//! before any data is removed. After a crash, the log may contain more records than the event reports, but never fewer.
 //!
 //! Source: `LocalLog.truncateTo`, `truncateFullyAndStartAt`; KIP-101, KIP-279.
 //!
@@ -67,7 +67,7 @@ impl PartitionLog {
             let before = Arc::clone(&self.producers);
             self.rebuild_producers(&before);
         }
-        // Records that are appended at the truncated offsets will need a new flush.
+        // Any new records at the truncated offsets will need to be flushed.
         self.flushed = self.flushed.min(end);
         self.note_cut(end);
         self.start = self.start.min(end); // Truncation removes whole batches, even one that contains the log start offset.
@@ -148,7 +148,7 @@ impl PartitionLog {
         if start != offset {
             cx.emit(LogFact::LogStartAdvanced { partition, old: start, new: offset });
         }
-        // Clear the epochs of the deleted records, because they would make the next divergence check against the leader incorrect
+        // Clear the epochs of the deleted records, because stale epochs would give a wrong result in the next divergence check
         // (`UnifiedLog.truncateFullyAndStartAt`).
         let had_epochs = self.latest_epoch().is_some();
         if had_epochs { self.write_epochs(EpochCache::default(), cx) } else { Ok(()) }

@@ -88,7 +88,7 @@ fn check_records(
         Ok(())
     });
     match read {
-        // The record count equals the offset count and the offsets are increasing, so every offset has a record.
+        // The offsets are increasing and there are as many records as offsets, so no offset is skipped.
         Ok(()) if !has_keys => Err(ErrorCode::InvalidRecord),
         Ok(()) if is_in_time => Ok(max_timestamp),
         Ok(()) => Err(ErrorCode::InvalidTimestamp),

@@ -1,8 +1,8 @@
 //! Leader election in the metadata quorum.
 //!
 //! A voter that loses contact with its leader first asks the other voters for pre-votes, without incrementing its epoch (KIP-996).
-//! If a majority grants the pre-vote, the voter increments the epoch, votes for itself and requests real votes. A voter supports a
-//! candidate only if the candidate's log is at least as up to date as its own. The winner announces its leadership with
+//! If a majority grants the pre-vote, the voter increments the epoch, votes for itself and requests real votes. A voter grants its
+//! vote only if the candidate's log is at least as up to date as its own. The winner announces its leadership with
 //! BeginQuorumEpoch. A leader that resigns sends EndQuorumEpoch, so that the other voters can start an election without waiting for
 //! a timeout.
 //!
@@ -32,7 +32,7 @@ impl QuorumMember {
     pub(super) fn end_election_wait(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         match &self.role {
             RoleState::Prospective(_) => self.lose_pre_vote(cx),
-            // This server was the leader of the current epoch, so it must move to a new epoch.
+            // This server has already been the leader in the current epoch, so it must move to a new epoch.
             RoleState::Resigned(_) => self.become_unattached(self.state.epoch.next(), cx),
             RoleState::Unattached(_) | RoleState::Candidate(_) if self.is_voter() => self.start_election(cx),
             RoleState::Candidate(_) => self.become_unattached(self.state.epoch, cx),
@@ -71,8 +71,8 @@ impl QuorumMember {
     /// Handles a failed pre-vote. The server follows its last known leader, or waits for a leader if none is known.
     fn lose_pre_vote(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         match self.state.leader.filter(|leader| *leader != self.me.voter) {
-            // The other voters probably rejected the pre-vote because they can still reach the leader, so this server tries the
-            // leader again (KIP-996).
+            // The other voters probably rejected the pre-vote because they can still reach the leader. This server therefore tries
+            // to reach the leader again (KIP-996).
             Some(leader) => self.become_follower(self.state.epoch, leader, cx),
             None => self.become_unattached(self.state.epoch, cx),
         }
@@ -103,8 +103,8 @@ impl QuorumMember {
         if epoch > self.state.epoch {
             self.become_unattached(epoch, cx)?;
         }
-        // The request identifies the voter by node ID and directory ID. If this server's disk was replaced, the server has lost the
-        // intended voter's log and stored vote, so it must not vote on that voter's behalf (KIP-853).
+        // The request identifies the voter by node ID and directory ID. A server whose disk was replaced no longer has that voter's
+        // log or stored vote, so it must not vote on the voter's behalf (KIP-853).
         let error = if epoch < self.state.epoch {
             Some(ErrorCode::FencedLeaderEpoch)
         } else if is_same(request.voter, self.me) {
@@ -267,7 +267,7 @@ impl QuorumMember {
                 // The follower now grants pre-votes, even though its leader responded recently.
                 follower.has_fetched = false;
                 let successors = &request.preferred_successors;
-                // A leader that restarted in the Resigned role sends no successor list, in which case no voter backs off.
+                // A leader that restarted in the Resigned role sends no successor list. In that case, no voter backs off.
                 let index = successors.iter().position(|successor| *successor == me).unwrap_or(0);
                 let longest = self.setup.config.quorum_election_backoff_max;
                 // Stagger the elections to avoid a split vote (KIP-595).

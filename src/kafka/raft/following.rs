@@ -2,8 +2,8 @@
 //!
 //! A follower sends Fetch requests that contain its log end offset and the epoch of its last record. The leader responds with new
 //! records, with a diverging epoch that makes the follower truncate its log, or with the ID of a snapshot to download. If the
-//! leader does not respond within the fetch timeout, a voter starts an election. An observer that knows no leader discovers the
-//! leader by fetching from each voter in turn.
+//! leader does not respond within the fetch timeout, a voter starts an election. If an observer does not know the leader, it finds
+//! the leader by fetching from each voter in turn.
 //!
 //! Invariant: fetched records are flushed before the next fetch acknowledges them. Observers flush too, because the leader may
 //! already have added an observer to the voter set without the observer's knowledge.
@@ -77,8 +77,8 @@ impl QuorumMember {
     }
 
     /// Handles the expiry of the fetch timeout. A voter starts an election. An observer does not start an election but begins to
-    /// grant votes. The observer's vote may be needed, because the leader may have added it to the voter set in a record that it
-    /// has not yet fetched.
+    /// grant votes. The observer's vote may be needed, because the observer may already be in the voter set without having fetched
+    /// that change.
     ///
     /// Kafka differs: Kafka's `FollowerState` never resets `hasFetchedFromLeader` after the leader has responded, and only a voter
     /// leaves that state on a timeout.
@@ -117,8 +117,8 @@ impl QuorumMember {
         if !self.note_leader_response(from, cx) {
             return Ok(());
         }
-        // After the truncation, the next fetch checks whether the logs match. If they still diverge, the leader returns an earlier
-        // epoch (KIP-595).
+        // After the truncation, the next fetch checks whether the logs match. If the logs still diverge, the leader returns an
+        // earlier epoch (KIP-595).
         if let Some(diverging) = item.diverging_epoch {
             if self.log.truncate(diverging, self.high_watermark, cx)? {
                 self.adopt_voters(cx);

@@ -72,8 +72,8 @@ pub(super) struct ReplicaProgress {
     pub fetched_at: Instant,
     /// The leader's log end offset at the time of the replica's last fetch.
     pub leader_end_then: Offset,
-    /// Whether the replica has ever caught up, which means that a fetch reached the leader's log end offset as of the previous
-    /// fetch.
+    /// Whether the replica has ever caught up. A replica catches up when it fetches from at least the log end offset that the
+    /// leader had at the previous fetch.
     pub is_caught_up: bool,
 }
 
@@ -127,8 +127,8 @@ impl LeaderState {
         }
     }
 
-    /// Records a fetch at `offset`, which acknowledges all earlier records. Returns `true` if the replica has just caught up for
-    /// the first time.
+    /// Updates a replica's progress after a fetch at `offset`, which acknowledges all earlier records. Returns `true` if the
+    /// replica has just caught up for the first time.
     pub(super) fn note_fetch(&mut self, replica: VoterKey, offset: Offset, log_end: Offset, now: Instant) -> bool {
         let fresh = ReplicaProgress { end: Offset::ZERO, fetched_at: now, leader_end_then: log_end, is_caught_up: false };
         let progress = self.replicas.entry(replica).or_insert(fresh);
@@ -142,7 +142,7 @@ impl LeaderState {
         progress.is_caught_up && !had_caught_up
     }
 
-    /// Records that `voter` is following this leader. Once a majority of the voters has fetched, clears `fetchers` and returns
+    /// Notes that `voter` is following this leader. Once a majority of the voters has fetched, clears `fetchers` and returns
     /// `true`.
     pub(super) fn note_follower(&mut self, voter: ProcessId, needed: usize) -> bool {
         self.unconfirmed.remove(&voter);

@@ -90,8 +90,8 @@ impl QuorumMember {
         let own = self.log.end();
         let RoleState::Leader(leader) = &mut self.role else { return Ok(false) };
         let Some(end) = leader.committed_end(&self.log.voters().voters, self.me, own) else { return Ok(false) };
-        // The offset replicated to a majority can decrease if the voter set changes or a voter loses its disk. Records that were
-        // reported as committed must stay committed (`LeaderState.maybeUpdateHighWatermark`).
+        // The offset replicated to a majority can decrease if the voter set changes or a voter loses its disk. Once a record has
+        // been reported as committed, it must stay committed (`LeaderState.maybeUpdateHighWatermark`).
         if end <= leader.high_watermark.unwrap_or(self.high_watermark) {
             return Ok(false);
         }
@@ -180,13 +180,13 @@ impl QuorumMember {
         Ok(())
     }
 
-    /// Records a fetch as an acknowledgment of all records below `offset`. Returns whether the high watermark moved.
+    /// Treats a fetch as an acknowledgment of all records below `offset`. Returns whether the high watermark moved.
     fn note_fetch(&mut self, replica: VoterKey, offset: Offset, cx: &mut Context<'_>) -> Result<bool, StorageError> {
         let end = self.log.end();
         let RoleState::Leader(leader) = &mut self.role else { return Ok(false) };
         let has_caught_up = leader.note_fetch(replica, offset, end, cx.mono());
         self.note_follower(replica, cx);
-        // Add the new voter before advancing the high watermark, because the voter counts toward the majority as soon as the new
+        // Add the new voter before advancing the high watermark. The voter counts toward the majority as soon as the new
         // voter set is appended to the log.
         if has_caught_up {
             self.admit(replica, cx)?;
@@ -209,7 +209,7 @@ impl QuorumMember {
         }
     }
 
-    /// Responds to each waiting fetch for which there are new records or a new high watermark.
+    /// Responds to the waiting fetches that can now receive new records or a new high watermark.
     pub(super) fn release_fetches(&mut self, because: Step, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let end = self.log.end();
         let RoleState::Leader(leader) = &self.role else { return Ok(()) };

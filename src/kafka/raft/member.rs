@@ -180,9 +180,9 @@ impl QuorumMember {
             return self.start_election(cx);
         }
         match leader {
-            // This server was the leader of the current epoch when it stopped. Starting as Resigned prevents it from voting or
-            // appending in that epoch. Otherwise, if unflushed records were lost, the same offset and epoch could identify two
-            // different records (`QuorumState.initialize`).
+            // This server was the leader of the current epoch when it stopped. The server starts in the Resigned role so that it
+            // cannot vote or append in that epoch. Otherwise, if unflushed records were lost, the same offset and epoch could
+            // identify two different records (`QuorumState.initialize`).
             Some(leader) if leader == self.me.voter && self.is_voter() => {
                 self.enter(
                     RoleState::Resigned(ResignedState { successors: Vec::new(), unconfirmed: self.other_voters() }),
@@ -247,7 +247,7 @@ impl QuorumMember {
         let before = (self.role.kind(), self.state.epoch, self.leader());
         let old_epoch = mem::replace(&mut self.state, state).epoch;
         let old_role = mem::replace(&mut self.role, role);
-        // Responses to requests from the old role must be ignored. For example, a granted pre-vote must not count as a vote.
+        // Ignore responses to requests that were sent in the old role. For example, a granted pre-vote must not count as a vote.
         self.peers.forget_requests();
         self.timers = Timers::default();
         self.arm_snapshot_timer(cx);
@@ -367,8 +367,8 @@ impl QuorumMember {
     /// Starts the election timer with a random duration between one and two times the configured timeout. If the simulation runs
     /// without randomness, the first voter gets the shortest timeout.
     pub(super) fn arm_election_timer(&mut self, cx: &mut Context<'_>) {
-        // Observers never start elections. However, a leader that was removed from the voter set needs the timeout to leave the
-        // Resigned role.
+        // Observers never start elections. However, a leader that was removed from the voter set can leave the Resigned role only
+        // when this timeout expires.
         if !self.is_voter() && !matches!(self.role, RoleState::Resigned(_)) {
             return;
         }

@@ -176,8 +176,8 @@ impl QuorumMember {
         let RoleState::Leader(leader) = &mut self.role else { return Ok(()) };
         match kind {
             ChangeKind::Add | ChangeKind::Remove => leader.changes.push(VoterChange { end: self.log.end(), kind, reply_to }),
-            // Respond immediately, because the voter waits for this response before its next fetch, and that fetch may be needed to
-            // commit the change (KAFKA-16534).
+            // Respond immediately. The voter waits for this response before its next fetch, and that fetch may be needed to commit
+            // the change (KAFKA-16534).
             ChangeKind::Update => cx.reply(reply_to, answer(kind, None)),
         }
         leader.unconfirmed.retain(|voter| others.contains(voter));
@@ -203,8 +203,8 @@ impl QuorumMember {
         if leader.changes.is_empty() && leader.joining.is_none() {
             self.timers.cancel(RaftTimer::VoterChange);
         }
-        // The leader resigns only after the commit, because an uncommitted removal could be truncated, which would make this server
-        // a voter again. Until then, the server leads without being a voter (Raft, section 6).
+        // The leader resigns only after the commit. An uncommitted removal could still be truncated, which would make this server a
+        // voter again. Until then, the server leads without being a voter (Raft, section 6).
         if is_committed && !is_voter { self.become_resigned(ResignReason::Removed, cx) } else { Ok(()) }
     }
 

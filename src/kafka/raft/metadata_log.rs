@@ -4,7 +4,7 @@
 //! replica that lags slightly can therefore still fetch records, while a replica that lags far behind downloads a snapshot.
 //!
 //! Invariant: the log starts either at offset 0 or at the end offset of a snapshot on the same disk. The voter sets are derived
-//! from the snapshot and the log. Records that were reported as committed are never truncated.
+//! from the snapshot and the log. A record that has been reported as committed is never truncated.
 //!
 //! See KIP-595, KIP-630 and KIP-853, and Kafka's `KafkaMetadataLog` and `ReplicatedLog.validateOffsetAndEpoch`.
 //!
@@ -238,7 +238,7 @@ impl MetadataLog {
             if let ControlRecord::Voters { voters } = ControlRecord::decode(record)? {
                 let epoch = batch.header.leader_epoch.unwrap_or_default();
                 let entry = VoterEntry { offset: record.offset, epoch, voters: VoterSet::of_record(&voters)? };
-                // The log may repeat the voter set that was already loaded from the snapshot.
+                // The voter set that was loaded from the snapshot may also appear in the log.
                 if entry.offset > self.voters.latest().offset || self.voters.latest().offset == Offset::ZERO {
                     self.voters.push(entry);
                 }
@@ -260,8 +260,8 @@ impl MetadataLog {
         }
         let requested = epoch.unwrap_or(LeaderEpoch::ZERO);
         if let (Some(oldest), Some(newest)) = (self.snapshots.first(), self.snapshots.last()) {
-            // Records before the oldest snapshot have been deleted. The logs therefore cannot be compared at the log start offset
-            // or for older epochs (`ReplicatedLog.validateOffsetAndEpoch`).
+            // The records before the oldest snapshot have been deleted. The logs therefore cannot be compared at the log start
+            // offset or for older epochs (`ReplicatedLog.validateOffsetAndEpoch`).
             let lacks_the_beginning =
                 offset < self.start || (offset == self.start && requested != oldest.epoch) || requested < oldest.epoch;
             if lacks_the_beginning {
@@ -285,8 +285,8 @@ impl MetadataLog {
         }
     }
 
-    /// Truncates the local log to the point where it diverges from the leader's log, which is the end of the largest common epoch.
-    /// Returns whether the voter set changed.
+    /// Truncates the local log to the point where it diverges from the leader's log. That point is the end of the latest epoch that
+    /// both logs contain. Returns whether the voter set changed.
     ///
     /// Returns an error if the disk fails, or [`StorageError::Corrupt`] if the truncation would remove records that were reported
     /// as committed.

@@ -98,7 +98,8 @@ impl RaftNode {
         self.member.as_ref().and_then(|member| member.timers.next_deadline())
     }
 
-    /// Returns the next notification for the controller. After calling any other method, call this method until it returns `None`.
+    /// Returns the next notification for the controller. After any other call on the server, call this method repeatedly until it
+    /// returns `None`.
     pub fn take_news(&mut self) -> Option<RaftNews> {
         self.news.pop_front()
     }
@@ -154,15 +155,15 @@ impl RaftNode {
         self.member.as_ref().map_or(Offset::ZERO, |member| member.high_watermark)
     }
 
-    /// Buffers records, which are written as one batch after `controller.quorum.append.linger.ms`. The records receive consecutive
-    /// offsets starting at [`RaftNode::next_offset`]. Only the leader may call this method.
+    /// Adds records to a buffer, which is written as one batch after `controller.quorum.append.linger.ms`. The records receive
+    /// consecutive offsets starting at [`RaftNode::next_offset`]. Only the leader may call this method.
     pub fn append(&mut self, records: impl IntoIterator<Item = Bytes>, cx: &mut Context<'_>) {
         let records: Vec<Bytes> = records.into_iter().collect();
         self.member.as_mut().expect("only the leader can append records").collect_records(records, cx);
     }
 
-    /// Responds to each waiting fetch for which there are new records or a new high watermark. The event `because` is recorded as
-    /// the cause.
+    /// Responds to the waiting fetches that can now receive new records or a new high watermark. The `because` argument is the
+    /// event to record as the cause.
     pub fn release_fetches(&mut self, because: Step, cx: &mut Context<'_>) {
         self.act(cx, |member, cx| member.release_fetches(because, cx));
     }
@@ -196,7 +197,7 @@ impl RaftNode {
         self.act(cx, |member, cx| member.write_snapshot(end, records, cx));
     }
 
-    /// Calls the `act` closure, and then sends any resulting requests and collects the resulting notifications.
+    /// Calls the `act` closure, then sends any resulting requests and collects any notifications.
     fn act(&mut self, cx: &mut Context<'_>, act: impl FnOnce(&mut QuorumMember, &mut Context<'_>) -> Result<(), StorageError>) {
         let Some(member) = &mut self.member else { return };
         let done = act(member, cx).and_then(|()| member.send_requests(cx));

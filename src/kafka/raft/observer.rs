@@ -9,14 +9,14 @@
 //! observer does not flush fetched records, so it fetches them again if they are lost in a power failure.
 //!
 //! Invariant: the high watermark never decreases and never exceeds the local log end offset, and no record below the high watermark
-//! is truncated. Records are delivered to the broker in order, and each record is delivered once per broker incarnation. A record
+//! is truncated. Each record is delivered to the broker in order, once per broker incarnation. A record
 //! is delivered only if it is below a high watermark received from a leader during the current incarnation.
 //!
 //! See KIP-595 (observers) and Kafka's `KafkaRaftClient`.
 //!
 //! Kafka differs: the simulated leader holds an observer's fetch for up to a quarter of `controller.quorum.fetch.timeout.ms`. Kafka
 //! uses a fixed wait of 500 ms and a default timeout of 2 s. The `fast` profile shortens both the wait and the timeout. If the
-//! local log is unreadable, the simulated broker deletes it and fetches it again, whereas a Kafka broker stays down until an
+//! local log is unreadable, the simulated broker deletes it and fetches it again. A Kafka broker stays down until an
 //! operator deletes the files.
 
 use std::sync::Arc;
@@ -143,7 +143,7 @@ impl Observer {
         }
         // A broker that resumes from a pause may have both a response and an expired timeout pending, and the timeout takes
         // precedence. After a pause, Java's selector returns nothing if its timeout has elapsed, so `NetworkClient` closes the
-        // connection. Until the broker reconnects, it continues to act as leader for the same partitions.
+        // connection. Until the broker reconnects, it keeps leading the partitions that it led before the pause.
         if self.timers.due(&ObserverTimer::Answer).is_some_and(|at| at <= cx.mono()) {
             return self.handle_deadline(cx);
         }

@@ -18,14 +18,15 @@ pub struct RaftSetup {
 /// A notification from a quorum server to its controller. Notifications are delivered in the order in which they occur.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RaftNews {
-    /// This server has become the leader. Records from earlier leaders are committed as soon as a record at or after `epoch_start`
-    /// is committed.
+    /// This server has become the leader. The records of earlier leaders are committed as soon as a record at or after
+    /// `epoch_start` is committed.
     BecameLeader {
         epoch: LeaderEpoch,
         /// The offset of the epoch's first record.
         epoch_start: Offset,
     },
-    /// This server is no longer the leader. Uncommitted records that it appended may be lost, or may be committed later.
+    /// This server is no longer the leader. Any uncommitted records that this server appended may be lost, or may be committed
+    /// later.
     StoppedLeading {
         /// The epoch in which this server was the leader.
         epoch: LeaderEpoch,

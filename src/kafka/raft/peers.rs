@@ -53,18 +53,18 @@ impl QuorumPeers {
         correlation
     }
 
-    /// Returns whether a request to `peer` has timed out, even if it was sent in an earlier role. After a timeout, later requests
-    /// on the same connection would also be lost, which is why Kafka's `NetworkClient` closes such a connection.
+    /// Returns whether a request to `peer` has timed out, even if it was sent in an earlier role. Kafka's `NetworkClient` closes a
+    /// connection after a timeout, because later requests on that connection would also be lost.
     pub(super) fn is_unresponsive(&self, peer: ProcessId, now: Instant, timeout: Duration) -> bool {
         self.silent.get(&peer).is_some_and(|since| since.plus(timeout) <= now)
     }
 
-    /// Records that the connection to `peer` was closed and any request on it was lost.
+    /// Notes that the connection to `peer` was closed and any request on it was lost.
     pub(super) fn disconnect(&mut self, peer: ProcessId) {
         self.silent.remove(&peer);
     }
 
-    /// Completes the request that matches a response. Returns `false` if that request is not in flight.
+    /// Marks a request as complete when its response arrives. Returns `false` if that request is not in flight.
     pub(super) fn take_answer(&mut self, peer: ProcessId, correlation: CorrelationId) -> bool {
         self.silent.remove(&peer);
         let is_awaited = self.busy.get(&peer) == Some(&PeerState::Awaiting(correlation));
@@ -79,7 +79,7 @@ impl QuorumPeers {
         self.failures.remove(&peer);
     }
 
-    /// Records a failed request to `peer` and returns the backoff, which starts at `shortest`.
+    /// Counts a failed request to `peer` and returns the backoff, which starts at `shortest`.
     pub(super) fn fail(&mut self, peer: ProcessId, shortest: Duration) -> Duration {
         self.busy.insert(peer, PeerState::BackingOff);
         let failures = self.failures.entry(peer).or_insert(0);

@@ -25,8 +25,8 @@ pub fn majority(voters: usize) -> usize {
 pub fn held_by_majority(mut ends: Vec<Offset>) -> Option<Offset> {
     let majority = majority(ends.len());
     ends.sort_unstable_by(|one, other| other.cmp(one));
-    // Sorted from longest to shortest, the first `majority` logs form a quorum. The shortest log in that quorum determines the
-    // offset.
+    // With the logs sorted from longest to shortest, the first `majority` of them form a quorum. The shortest log in that quorum
+    // determines the offset.
     ends.get(majority - 1).copied()
 }
 
@@ -68,11 +68,12 @@ pub fn followers_needed(voters: usize, leader_is_voter: bool) -> usize {
     majority(voters) - usize::from(leader_is_voter)
 }
 
-/// The epoch of a log's last record and the log end offset. Elections compare logs by these two values, in that order.
+/// A pair that holds the epoch of a log's last record and the log end offset. Elections compare logs by these two values, in that
+/// order.
 pub type LogLength = (Option<LeaderEpoch>, Offset);
 
-/// Returns whether the candidate's log is at least as up to date as the voter's log, which means that it contains every record that
-/// the voter may have helped commit.
+/// Returns whether the candidate's log is at least as up to date as the voter's log. If so, the candidate has every record that the
+/// voter may have helped commit.
 #[must_use]
 pub fn is_up_to_date(candidate: LogLength, voter: LogLength) -> bool {
     candidate >= voter

@@ -4,8 +4,8 @@
 //! format as the log. A snapshot contains a header, the voter set, the metadata records and a footer, in that order. The header,
 //! voter set and footer are control records. A file without a footer is not a valid snapshot.
 //!
-//! Invariant: a snapshot file that has its final name is always complete and contains only committed metadata. The file is written
-//! under a temporary name, flushed and renamed, and then its directory is flushed.
+//! Invariant: once a snapshot file has its final name, the file is complete and contains only committed metadata. The file is
+//! written under a temporary name, flushed and renamed, and then its directory is flushed.
 //!
 //! See KIP-630 and Kafka's `RecordsSnapshotWriter` and `FileRawSnapshotWriter`.
 

@@ -41,7 +41,7 @@ impl VoterSet {
         self.0.len()
     }
 
-    /// Returns whether the set is empty. A voter set that is in effect is never empty.
+    /// Returns whether the set is empty. The voter set of a running quorum is never empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()

@@ -27,8 +27,8 @@ use tribunal_model::record::BatchHeader;
 pub struct Follower {
     /// The current leader, or `None` if the partition has no leader.
     pub leader: Option<BrokerId>,
-    /// The last leader that this replica followed. The value is kept while the partition has no leader, in order to detect whether
-    /// the next leader is a different broker.
+    /// The last leader that this replica followed. The value is kept while the partition has no leader, so that the replica can
+    /// detect whether the next leader is a different broker.
     pub(super) followed: Option<BrokerId>,
 }
 
@@ -44,7 +44,8 @@ impl Partition {
     /// the event that reported the change.
     ///
     /// Returns NOT_LEADER_OR_FOLLOWER if this replica is not a follower. Returns CORRUPT_MESSAGE if a batch has a later epoch than
-    /// the leader, which can happen because the CRC does not cover the epoch (KAFKA-18723). Errors from the log are passed through.
+    /// the current leader epoch. This can happen because the CRC does not cover the epoch (KAFKA-18723). Errors from the log are
+    /// passed through.
     pub fn append_fetched(
         &mut self,
         batches: &[Bytes],
@@ -81,7 +82,7 @@ impl Partition {
         (start == end && header.base_offset < end && header.last_offset() >= end).then_some(header.base_offset)
     }
 
-    /// Returns whether the batch has a later leader epoch than the latest epoch that this replica knows. With
+    /// Returns whether the batch's leader epoch is newer than any epoch known to this replica. With
     /// `epoch-fencing = off`, always returns `false`, because the replica may then be following the leader of a later epoch.
     fn is_of_a_later_epoch(&self, batch: &Bytes) -> bool {
         let epoch = BatchHeader::parse(batch).ok().and_then(|header| header.leader_epoch);
@@ -153,8 +154,8 @@ impl Partition {
     /// Returns the fetch offset and the epoch of the last record, which the leader uses to check whether the logs agree. Older
     /// truncation protocols, such as `truncation = high-watermark`, do not send the epoch.
     ///
-    /// Kafka differs: Kafka sends the latest epoch in its leader epoch cache, which may be an epoch in which this replica was the
-    /// leader but appended nothing. Kafka therefore has to remove that cache entry even when it truncates no records.
+    /// Kafka differs: Kafka sends the latest epoch in its leader epoch cache, even if this replica was the leader in that epoch and
+    /// appended nothing. Kafka therefore has to remove that cache entry even when it truncates no records.
     #[must_use]
     pub fn fetch_position(&self) -> (Offset, Option<LeaderEpoch>) {
         let end = self.log.end_offset();
@@ -166,8 +167,8 @@ impl Partition {
     }
     // ANCHOR_END: fetch-position
 
-    /// Returns the epoch whose end offset the follower must request before it starts fetching, or `None` if no such request is
-    /// needed.
+    /// Returns the epoch to look up on the leader before the follower starts fetching, or `None` if the follower does not need that
+    /// epoch's end offset.
     #[must_use]
     pub fn epoch_to_ask_about(&self) -> Option<LeaderEpoch> {
         match self.setup.alignment() {
@@ -186,9 +187,9 @@ impl Partition {
     /// Truncates the log based on the end offset that the leader reported for the follower's last epoch. Returns `true` if the
     /// follower may start fetching. Otherwise, the follower must repeat the request for the epoch of its new last record.
     ///
-    /// Under KIP-101, the leader reports the start offset of its first epoch after the requested epoch, and the follower truncates
-    /// to that offset without checking the epochs of its earlier records. The logs can therefore diverge if the leader never had
-    /// the requested epoch. If the leader cannot report an end offset at all, the follower truncates to its own high watermark.
+    /// Under KIP-101, the leader reports the start offset of its first epoch after the requested epoch. The follower truncates to
+    /// that offset without checking the epochs of its earlier records. The logs can therefore diverge if the leader never had the
+    /// requested epoch. If the leader cannot report an end offset at all, the follower truncates to its own high watermark.
     pub fn truncate_to_end_of_epoch(&mut self, answer: Option<DivergingEpoch>, cx: &mut Context<'_>) -> bool {
         // Without a common epoch, only the records below the high watermark are known to be on the leader. A follower's high
         // watermark may lag, so this truncation can delete committed records (KAFKA-7415).

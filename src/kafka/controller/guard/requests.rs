@@ -22,7 +22,7 @@ use tribunal_model::security::{CLUSTER_NAME, Rights};
 pub(super) enum Verdict {
     /// The request may proceed without the denied items, if there are any.
     Allowed(Option<RefusedItems>),
-    /// The whole request is denied with this response.
+    /// The whole request is denied, and the client receives this response.
     Refused(Response),
 }
 
@@ -106,7 +106,8 @@ impl Judge<'_> {
         if self.may(operation, kind, name) { Ok(()) } else { Err(kind.refusal()) }
     }
 
-    /// Checks a permission by topic ID. An unknown ID is allowed because it reveals nothing, and the handler reports it as unknown.
+    /// Checks a permission by topic ID. Let an unknown ID through, because it reveals nothing. The handler reports the ID as
+    /// unknown.
     fn may_by_id(&mut self, operation: Operation, partition: TopicPartition) -> bool {
         let image = self.image;
         image.topic(partition.topic).is_none_or(|topic| self.may(operation, Topic, &topic.name))
@@ -178,7 +179,7 @@ impl Judge<'_> {
             | Request::EndQuorumEpoch(_)
             | Request::FetchSnapshot(_)
             | Request::UpdateRaftVoter(_) => self.need(ClusterAction, Cluster, CLUSTER_NAME),
-            // These requests are authorized item by item, or their responses are filtered to what the client may see.
+            // These requests are authorized item by item, or their responses include only the items that the client may see.
             Request::Fetch(_)
             | Request::ListOffsets(_)
             | Request::Metadata(_)

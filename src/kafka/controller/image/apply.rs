@@ -3,8 +3,8 @@
 //! Controllers and brokers apply every committed record in log order, and each record produces one [`Change`]. See Kafka's
 //! `MetadataDelta`.
 //!
-//! Invariant: the new image depends only on the old image and the record. A record that the controller could not have written
-//! indicates a bug and triggers an assertion.
+//! Invariant: the new image depends only on the old image and the record. If the controller could not have written a record, an
+//! assertion fails, because the record indicates a bug.
 
 use std::sync::Arc;
 
@@ -51,7 +51,7 @@ pub enum Change {
     /// The level of the named feature changed.
     FeatureChanged(String),
     /// All producer IDs below `next` have been allocated. The `broker` field identifies the broker that received the latest block
-    /// of IDs, or is 0 if that broker is no longer known.
+    /// of IDs. The field is 0 if that broker is no longer known.
     ProducerIdsAllocated {
         broker: BrokerId,
         /// The first producer ID of the next block.
@@ -123,7 +123,8 @@ impl MetadataImage {
                 Change::CredentialChanged { change: change.clone(), is_replaced: before.is_some() }
             }
             MetadataRecord::NoOp => Change::Nothing,
-            // This record appears only in snapshots. The topic records before it may already have advanced the next topic ID.
+            // This record appears only in snapshots. Earlier topic records in the snapshot may already have advanced the next topic
+            // ID.
             MetadataRecord::TopicIdsGiven(next) => {
                 self.next_topic_id = self.next_topic_id.max(*next);
                 Change::Nothing

@@ -9,8 +9,8 @@
 //! record, so replaying the log or loading a snapshot produces the same image. A partition's leader is always in its ISR, epochs
 //! never decrease, and topic IDs are never reused.
 //!
-//! Cloning an image copies one pointer per topic, broker and configuration. Cloned images share the state of each partition until
-//! that partition changes.
+//! A clone of an image costs one pointer copy per topic, broker and configuration. Cloned images share the state of each partition
+//! until that partition changes.
 //!
 //! The simulator does not model quotas, client configurations, delegation tokens or controller registrations.
 //!

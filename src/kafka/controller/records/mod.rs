@@ -51,8 +51,8 @@ pub enum MetadataRecord {
     ProducerIds(ProducerIdsRecord),
     /// A broker reported that some of its replicas are in a failed log directory.
     OfflineReplicas(OfflineReplicasRecord),
-    /// All topic IDs below this ID have been used. This record appears only in snapshots, because in the log the topic records
-    /// provide the same information.
+    /// All topic IDs below this ID have been used. This record appears only in snapshots. In the log, the topic records provide the
+    /// same information.
     TopicIdsGiven(TopicId),
     /// An ACL was created (`true`) or deleted (`false`).
     Acl(Arc<Acl>, bool),
@@ -135,7 +135,7 @@ pub enum NewLeader {
     Same,
     /// The partition has no leader.
     NoLeader,
-    /// The given broker leads in a new leader epoch, even if it was already the leader.
+    /// The given broker becomes the leader. A new leader epoch starts even if that broker was already the leader.
     Broker(BrokerId),
 }
 

@@ -1,9 +1,9 @@
 //! Computes how many partitions of each topic each member receives when the members have different subscriptions.
 //!
 //! The computation is a minimum-cost flow problem in which each unit of flow assigns one partition of a topic to a member. The
-//! primary cost is the sum of the squared member loads, which is lowest when the loads are as even as the subscriptions allow. The
-//! secondary cost is 1 for each partition that leaves its previous owner. The algorithm applies cycles of reassignments for as long
-//! as they reduce the cost.
+//! primary cost is the sum of the squared member loads. This sum is lowest when the loads are as even as the subscriptions allow.
+//! The secondary cost is 1 for each partition that leaves its previous owner. The algorithm repeatedly moves partitions around a
+//! cycle, until no cycle reduces the cost.
 //!
 //! Invariant: once no such cycle remains, the assignment is optimally balanced, and no equally balanced assignment moves fewer
 //! partitions. If the search stops early at [`WORK_MAX`], the result is still valid and cannot be improved by moving a single
@@ -32,14 +32,14 @@ pub(super) fn counts(spec: &AssignmentSpec, owned: &[Vec<TopicPartition>]) -> Ve
     flow.counts()
 }
 
-/// A pair of a group member and one of its subscribed topics.
+/// A group member paired with one of its subscribed topics.
 #[derive(Clone, Copy)]
 struct MemberTopic {
     member: usize,
     topic: usize,
-    /// The number of the topic's partitions that the member previously owned.
+    /// The number of partitions that the member previously owned in this topic.
     owned: u32,
-    /// The number of the topic's partitions that the member receives.
+    /// The number of partitions that the member receives from this topic.
     count: u32,
 }
 
@@ -174,9 +174,9 @@ impl Flow {
 /// `Loses` hold a member index.
 #[derive(Clone, Copy)]
 enum ResidualEdge {
-    /// An edge from a member to a topic, on which the member releases a partition.
+    /// An edge from a member to a topic: the member releases a partition.
     Gives(usize),
-    /// An edge from a topic to a member, on which the member receives a partition.
+    /// An edge from a topic to a member: the member receives a partition.
     Gets(usize),
     /// An edge from a member to the sink, which increases the member's load by one.
     Gains(usize),
@@ -187,8 +187,8 @@ enum ResidualEdge {
 /// A Bellman-Ford search that starts from all nodes simultaneously. Any cycle in the resulting parent pointers has negative cost.
 struct Search<'a> {
     flow: &'a Flow,
-    /// The lowest known cost of each node and the last edge on that path. The member nodes come first, followed by the topic nodes
-    /// and the sink.
+    /// For each node, the cost of the cheapest known path and the last edge of that path. The member nodes come first, followed by
+    /// the topic nodes and the sink.
     nodes: Vec<(i64, Option<ResidualEdge>)>,
 }
 

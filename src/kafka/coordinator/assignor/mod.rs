@@ -51,8 +51,8 @@ impl Assignor {
         }
     }
 
-    /// Returns the assignor that the most members prefer. If there is a tie or no member has a preference, the order of
-    /// `configured` decides.
+    /// Returns the assignor that the most members prefer. If there is a tie or no member has a preference, the candidate listed
+    /// earliest in `configured` wins.
     #[must_use]
     pub fn most_preferred<'a>(configured: &Names, preferred: impl Iterator<Item = Option<&'a str>>) -> Self {
         let mut votes: SortedMap<&str, usize> = SortedMap::new();

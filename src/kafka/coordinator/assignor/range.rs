@@ -1,8 +1,9 @@
 //! The server-side `range` assignor, which divides each topic separately into ranges of partitions. Members keep their existing
 //! partitions where possible.
 //!
-//! Invariant: for each topic, the partition counts of any two subscribers differ by at most one. In a new group whose members all
-//! subscribe to the same equally sized topics, each member receives the same partition numbers from every topic (co-partitioning).
+//! Invariant: for each topic, the partition counts of any two subscribers differ by at most one. If all members of a new group
+//! subscribe to the same topics and those topics have equal partition counts, each member receives the same partition numbers from
+//! every topic (co-partitioning).
 //!
 //! Source: Kafka's server-side `RangeAssignor`; KIP-848.
 //!

@@ -57,8 +57,8 @@ impl Free {
     }
 }
 
-/// Returns the partitions that each member owns and still subscribes to, and removes them from `free`. If two members claim a
-/// partition, the first member keeps it.
+/// Returns each member's current partitions in the topics that it still subscribes to, and removes those partitions from `free`. If
+/// two members claim a partition, the first member keeps it.
 fn retained(spec: &AssignmentSpec, free: &mut Free) -> Vec<Vec<TopicPartition>> {
     let mut owned = Vec::with_capacity(spec.members.len());
     for member in &spec.members {

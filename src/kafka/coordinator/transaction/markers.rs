@@ -19,8 +19,8 @@ use tribunal_model::time::Duration;
 
 /// The backoff before failed markers are resent.
 ///
-/// Kafka differs: Kafka's coordinator resends rejected markers immediately, which can cause hundreds of retries while the
-/// coordinator's metadata lags behind the leader's.
+/// Kafka differs: Kafka's coordinator resends rejected markers immediately. This can cause hundreds of retries if the coordinator
+/// has older metadata than the leader.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
 
 /// The markers that a transaction is still waiting for.
@@ -134,7 +134,7 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Records that the transaction is complete after all of its markers have been written. Schedules a retry if the write fails.
+    /// Marks the transaction as complete after all of its markers have been written. Schedules a retry if the write fails.
     fn complete(&mut self, shard: TopicPartition, id: &TransactionalId, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some(entry) = self.entry(shard, id).filter(|entry| !entry.is_changing) else { return };
         let Some(now) = entry.now.as_ref().filter(|now| now.facts.state.is_prepared()) else { return };

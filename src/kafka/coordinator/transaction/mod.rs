@@ -2,7 +2,7 @@
 //!
 //! Each transactional ID hashes to one partition of `__transaction_state`, and the leader of that partition is its coordinator.
 //! InitProducerId gives a producer its ID and epoch and fences earlier instances of the producer. While a transaction is ongoing,
-//! the coordinator records the partitions that it writes to.
+//! the coordinator tracks the partitions that the producer writes to.
 //!
 //! A transaction ends with a two-phase commit. The coordinator first writes a PrepareCommit or PrepareAbort record to its log. Once
 //! that record is replicated, the coordinator sends a marker to every partition in the transaction and then writes a CompleteCommit

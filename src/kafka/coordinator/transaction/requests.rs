@@ -77,8 +77,8 @@ impl TransactionCoordinator {
         self.write(shard, id, Some(next), Some(reply), ctx)
     }
 
-    /// Returns the state of a transactional ID that is about to be changed. Returns CONCURRENT_TRANSACTIONS if another change is
-    /// still being written.
+    /// Returns the state of a transactional ID so that the caller can change that state. Returns CONCURRENT_TRANSACTIONS if another
+    /// change is still being written.
     fn changeable(&self, shard: TopicPartition, id: &TransactionalId) -> Result<Option<Transaction>, ErrorCode> {
         match self.entry(shard, id) {
             Some(entry) if entry.is_changing => Err(ErrorCode::ConcurrentTransactions),
@@ -88,7 +88,7 @@ impl TransactionCoordinator {
 
     /// Returns CONCURRENT_TRANSACTIONS while a state change or the markers of the previous transaction are being written.
     ///
-    /// Callers must make this check before validating the producer's ID and epoch, because the producer may already be using the
+    /// Callers must make this check before validating the producer's ID and epoch. The producer may already be using the
     /// values that the pending change will assign.
     fn refuse_while_changing(&self, shard: TopicPartition, id: &TransactionalId) -> Result<(), ErrorCode> {
         let is_changing = self.changeable(shard, id)?.is_some_and(|known| known.facts.state.is_prepared());

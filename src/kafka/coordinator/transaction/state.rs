@@ -94,16 +94,15 @@ impl Transaction {
             // A new producer instance bumps the epoch, which fences the previous instance.
             None => None,
             Some(epoch) if epoch == producer.epoch => Some(epoch),
-            // The producer is retrying after a lost response, so do not bump the epoch again, which would only fence the producer
-            // itself.
+            // The producer is retrying after a lost response. Do not bump the epoch again, because a second bump would fence this
+            // same producer.
             Some(epoch) if Some(epoch) == self.previous_epoch => return Ok(fresh),
             Some(_) => return Err(ErrorCode::ProducerFenced),
         };
         Ok(Self { facts: facts(producer.bumped()), previous_epoch, ..fresh })
     }
 
-    /// Returns whether the ID that a recovering producer presents is the current producer ID or a previous ID that ran out of
-    /// epochs.
+    /// Returns whether a recovering producer has sent either the current producer ID or a previous ID that ran out of epochs.
     #[must_use]
     pub fn knows(&self, present: ProducerIdentity) -> bool {
         present.id == self.producer().id || (Some(present.id) == self.previous_id && is_exhausted(present.epoch))
@@ -140,7 +139,7 @@ impl Transaction {
     ) -> Result<EndDecision, ErrorCode> {
         let (own, state) = (self.producer(), self.facts.state);
         let is_version_2 = rules == TransactionRules::Version2;
-        // Detect a retry after a lost response, in which case the coordinator has already bumped the producer's epoch.
+        // Check for a retry after a lost response. In that case, the coordinator has already bumped the producer's epoch.
         let is_next_id = Some(producer.id) == self.previous_id && is_exhausted(producer.epoch) && own.epoch.0 == 0;
         let is_repeated = is_version_2 && (is_next_id || own.epoch.0 == producer.epoch.0 + 1);
         if own.id != producer.id && !is_next_id {
@@ -184,8 +183,8 @@ impl Transaction {
     /// Returns the state after the coordinator aborts an open transaction because of a timeout or a new producer instance. The
     /// abort bumps the epoch, which fences the producer.
     ///
-    /// Under version 2, every transaction ends with an epoch bump, so a producer that aborts after a timeout is treated as retrying
-    /// its own abort.
+    /// Under version 2, every transaction ends with an epoch bump. If the producer aborts after a timeout, the coordinator
+    /// therefore treats the request as a retried abort.
     #[must_use]
     pub fn fenced(&self, rules: TransactionRules, now: Timestamp) -> Self {
         if rules == TransactionRules::Version2 {

@@ -1,9 +1,9 @@
-//! The transaction coordinator's write path. The coordinator appends each state change to `__transaction_state`, and applies the
-//! change and responds only after the record is committed. The [`Runtime`](crate::coordinator::runtime::Runtime) loads the
-//! partitions and tracks the pending writes.
+//! The transaction coordinator's write path. The coordinator appends each state change to `__transaction_state`. Only after the
+//! record is committed does the coordinator apply the change and respond. The [`Runtime`](crate::coordinator::runtime::Runtime)
+//! loads the partitions and tracks the pending writes.
 //!
 //! If a change is not committed within `request.timeout.ms`, the coordinator discards it, although the record may remain in the log
-//! (KAFKA-9666). The next coordinator can therefore load a newer state than this coordinator had.
+//! (KAFKA-9666). The next coordinator may therefore load a state that this coordinator never applied.
 //!
 //! Invariant: a producer never observes an uncommitted change. Each transactional ID has at most one change in progress.
 //!

@@ -1,4 +1,4 @@
-//! Divides a log into groups of adjacent segments, which the code calls runs. The cleaner merges each group into a single new
+//! Divides a log into groups of adjacent segments (called "runs" in the code). The cleaner merges each group into a single new
 //! segment.
 //!
 //! The cleaner adds segments to a group for as long as their combined size before cleaning fits into a single segment.

@@ -36,7 +36,7 @@ use tribunal_model::ids::{Offset, ProducerId, TopicPartition};
 use tribunal_model::record::{each_record, unpack};
 use tribunal_model::time::Timestamp;
 
-/// The state of a cleaning pass that is in progress on a log.
+/// The state of an ongoing cleaning pass.
 #[derive(Clone, Debug)]
 pub struct Cleaning {
     plan: Candidate,
@@ -60,7 +60,8 @@ enum Phase {
         runs: VecDeque<Vec<Offset>>,
         /// The last offset of each producer's last batch.
         producers: SortedMap<ProducerId, Offset>,
-        /// The producers that have a batch after their last transaction marker, in the part of the log cleaned so far.
+        /// The producers whose last transaction marker is followed by another batch. Only the part of the log cleaned so far is
+        /// considered.
         in_transaction: SortedSet<ProducerId>,
     },
 }
@@ -154,7 +155,7 @@ impl Cleaning {
     /// Reads the dirty part of a segment into the offset map. Returns whether the map is full.
     ///
     /// Returns [`StorageError::Corrupt`] if a batch cannot be read. With `cleaner-partial-map = off`, the cleaner maps only whole
-    /// segments, so this method also returns that error if the segment has more offsets than the map can hold.
+    /// segments. This method then also returns that error if the segment has more offsets than the map can hold.
     fn map_segment(&mut self, log: &PartitionLog, base: Offset, cx: &mut Context<'_>) -> Result<bool, StorageError> {
         let Some(segment) = log.segments_from(base).next().filter(|segment| segment.base() == base) else { return Ok(false) };
         let (from, end) = (self.plan.first_dirty.max(log.start_offset()), segment.end());
@@ -168,9 +169,9 @@ impl Cleaning {
         }
         for stored in segment.batches_from(from) {
             let VerifiedBatch { header, bytes: batch } = segment.read_verified(stored, cx)?;
-            // Skip control records. The key of a control record encodes its type, and in the offset map that key could collide with
-            // the key of a data record (KAFKA-14055). Aborted records are skipped too, because they must not supersede committed
-            // records.
+            // Skip control records. The key of a control record encodes the record's type. In the offset map, that key could
+            // collide with the key of a data record (KAFKA-14055). Aborted records are skipped too, because they must not supersede
+            // committed records.
             if !header.attributes.is_control() && !log.is_aborted(&header) {
                 let unpacked = unpack(&header, &batch)?;
                 let mut fits = true;
@@ -195,7 +196,7 @@ impl Cleaning {
         Ok(false)
     }
 
-    /// Returns the end offset of this cleaning pass, which is the offset after the last record that was read into the offset map.
+    /// Returns the end offset of this cleaning pass: the offset after the last record in the offset map.
     fn end(&self) -> Offset {
         self.map.latest().map_or(self.plan.first_dirty, Offset::next).max(self.plan.first_dirty)
     }

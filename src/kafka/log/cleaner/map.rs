@@ -6,7 +6,7 @@
 //! Source: `OffsetMap`, `SkimpyOffsetMap`.
 //!
 //! Kafka differs: Kafka stores a 16-byte hash of each key in a fixed-size table and treats keys with equal hashes as equal. This
-//! map stores the keys themselves and only limits their number to the capacity of Kafka's table.
+//! map stores the keys themselves but holds no more keys than Kafka's table would.
 
 use tribunal_model::sorted::SortedMap;
 

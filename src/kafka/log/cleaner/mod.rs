@@ -24,8 +24,8 @@
 //! horizon).
 //!
 //! Kafka differs: Kafka also cleans one group of segments at a time, but on a thread that runs concurrently with other work. Kafka
-//! retains an empty batch header only at the end of a whole cleaning pass, not at the end of each segment. In Kafka, a segment that
-//! has lost its last batches is therefore indistinguishable from a cleaned segment.
+//! retains an empty batch header only at the end of a whole cleaning pass, not at the end of each segment. Kafka therefore cannot
+//! distinguish a cleaned segment from a segment that has lost its last batches.
 //!
 //! Not modeled: multiple cleaner threads, throttling and producer expiration.
 //!
@@ -72,6 +72,7 @@ pub struct CleanerRules {
     pub keeps_epochs: Switch,
     /// The `tombstone-clock` variant.
     pub tombstone_clock: TombstoneClock,
-    /// The function that decides which records to remove. This is [`why_dropped`] unless an experiment replaces it.
+    /// The function that decides which records to remove. The default is [`why_dropped`], but an experiment can supply a different
+    /// function.
     pub why_dropped: WhyDropped,
 }

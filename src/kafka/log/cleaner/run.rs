@@ -47,7 +47,8 @@ pub(super) struct CleaningInput<'a> {
     pub(super) map: &'a OffsetMap,
     /// The last offset of each producer's last batch.
     pub(super) producers: &'a SortedMap<ProducerId, Offset>,
-    /// The producers that have a batch after their last transaction marker, in the part of the log cleaned so far.
+    /// The producers whose last transaction marker is followed by another batch. Only the part of the log cleaned so far is
+    /// considered.
     pub(super) in_transaction: &'a mut SortedSet<ProducerId>,
     pub(super) rules: &'a CleanerRules,
     /// The end offset (exclusive) of the cleanable range.
@@ -104,7 +105,7 @@ impl PartitionLog {
         Ok((before, after))
     }
 
-    /// Returns the index range of the given adjacent segments. Retention may already have deleted the first few of them.
+    /// Returns the index range of the given adjacent segments. Retention may already have deleted the oldest of these segments.
     fn positions_of(&self, bases: &[Offset]) -> Option<Range<usize>> {
         let find = |base: &Offset| self.closed.binary_search_by_key(base, |segment| segment.base()).ok();
         let first = bases.iter().find_map(find)?;
@@ -267,7 +268,7 @@ impl NewSegment {
 }
 
 impl Segment {
-    /// Reads a batch and verifies that it is the batch that was written at that position.
+    /// Reads a batch and verifies that it matches the batch originally written at that position.
     ///
     /// Returns [`StorageError::Corrupt`] if verification fails, or another error if [`Disk::read`] fails.
     pub(super) fn read_verified(&self, stored: &StoredBatch, disk: &mut dyn Disk) -> Result<VerifiedBatch, StorageError> {
@@ -283,7 +284,7 @@ impl Segment {
 /// Tracks a transactional batch. For a marker, returns whether any batch of its transaction remains, even as an empty header.
 ///
 /// If the cleaner removed the marker before the transaction's empty batches, those batches would reopen the transaction at the next
-/// restart, and the transaction would never end.
+/// restart. The transaction would then never end.
 fn note_transaction(header: &BatchHeader, input: &mut CleaningInput<'_>) -> bool {
     let Some(producer) = header.producer_id.filter(|_| header.attributes.is_transactional()) else { return false };
     if header.attributes.is_control() { input.in_transaction.remove(&producer) } else { input.in_transaction.insert(producer) }

@@ -15,7 +15,7 @@
 //! that the old segment with the same base offset still exists.
 //!
 //! Kafka differs: Kafka truncates a corrupt `*.swap` segment at the first invalid batch and uses the remainder, which loses records
-//! that the old segments still contain. Kafka does roll back a segment split if only some of the resulting segments have been
+//! that the old segments still contain. However, Kafka rolls back a segment split if only some of the resulting segments have been
 //! renamed to `*.swap` (KAFKA-6264). That case cannot occur in this cleaner, which creates one segment at a time.
 //!
 //! Invariant: after recovery, every offset of the log is in exactly one segment, and a second restart finds nothing to repair.
@@ -31,8 +31,8 @@ use tribunal_model::files::{FileName, Part};
 use tribunal_model::ids::Offset;
 use tribunal_model::record::{batches_of, verify};
 
-/// Completes or rolls back interrupted swaps, and deletes unfinished and removed segments. Returns an error if a disk operation
-/// fails.
+/// Completes or rolls back interrupted swaps, and deletes the files of unfinished or removed segments. Returns an error if a disk
+/// operation fails.
 pub(in crate::log) fn finish_swaps(location: LogLocation, cx: &mut Context<'_>) -> Result<(), StorageError> {
     let names = cx.list(location.folder());
     let swaps: Vec<Offset> =

@@ -1,4 +1,4 @@
-//! Manages a segment's files, which includes renaming them in each phase of a swap and rebuilding the indexes.
+//! Manages a segment's files: renames them in each phase of a swap and rebuilds the indexes.
 
 use bytes::Bytes;
 
@@ -17,8 +17,8 @@ impl Segment {
         disk.delete(self.file())
     }
 
-    /// Renames the segment's files to mark them as deleted. The log file is renamed first, so a segment that is still live never
-    /// lacks its indexes. Returns an error if [`Disk::rename`] fails.
+    /// Renames the segment's files to mark them as deleted. The log file is renamed first, so a live segment always has its
+    /// indexes. Returns an error if [`Disk::rename`] fails.
     pub(in crate::log) fn set_aside(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
         for part in Part::ALL.into_iter().rev() {
             rename_if_there(self.folder, part.of(self.base), FileName::Removed(part, self.base), disk)?;

@@ -1,6 +1,6 @@
 //! Handles Heartbeat (API 12), LeaveGroup (API 13) and session expiry for a classic group. A heartbeat restarts the member's
-//! session timer, and its response signals whether the member must rejoin. When a member leaves or its session expires, the
-//! coordinator removes the member and starts a rebalance.
+//! session timer, and the heartbeat response indicates whether the member must rejoin. When a member leaves or its session expires,
+//! the coordinator removes the member and starts a rebalance.
 //!
 //! Source: Kafka's `classicGroupHeartbeat`, `classicGroupLeave` and `expireClassicGroupMemberHeartbeat`.
 
@@ -121,7 +121,7 @@ impl ClassicGroup {
         {
             self.static_members.remove(instance);
         }
-        // A new group leader is elected at the end of the join phase from the members that have joined.
+        // At the end of the join phase, one of the members that have joined becomes the new group leader.
         if self.leader.as_ref() == Some(id) {
             self.leader = None;
         }

@@ -1,9 +1,9 @@
 //! Handles JoinGroup (API 11) and the join phase of a classic rebalance.
 //!
-//! When the first member joins an empty group, the coordinator waits `group.initial.rebalance.delay.ms` for more members. The delay
-//! is extended whenever another member joins during it, up to the longest rebalance timeout (KIP-134). In any other rebalance, the
+//! When the first member joins an empty group, the coordinator waits `group.initial.rebalance.delay.ms` for more members. Each time
+//! another member joins, the delay is extended, up to the longest rebalance timeout (KIP-134). In any other rebalance, the
 //! coordinator waits until all members have rejoined or the longest rebalance timeout expires. The coordinator then removes the
-//! dynamic members that did not rejoin, while static members remain until their sessions expire.
+//! dynamic members that did not rejoin. Static members remain until their sessions expire.
 //!
 //! Source: Kafka's `classicGroupJoin` and `completeClassicGroupJoin`; KIP-134, KIP-345, KIP-394, KIP-814.
 
@@ -20,7 +20,7 @@ use tribunal_model::time::Duration;
 /// The maximum time that a new member may wait for its first generation. Kafka also hardcodes this timeout.
 const NEW_MEMBER_JOIN_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// A JoinGroup request and the member ID under which it is handled.
+/// A JoinGroup request, together with the member ID that the coordinator uses for the sender.
 #[derive(Clone, Copy)]
 struct Joining<'a> {
     id: &'a MemberId,
@@ -61,7 +61,7 @@ impl ClassicGroup {
             (Some(_), Some(old)) if rules.variants.static_member_fencing.is_on() => {
                 self.replace_static_member(&old, joining, rules, out);
             }
-            // A static member joins immediately, because its instance ID ensures that a retry replaces the member instead of adding
+            // A static member joins immediately. Its instance ID ensures that a retry replaces the member instead of adding
             // a duplicate (KIP-345).
             (Some(_), _) => self.add_member(joining, rules, out),
             // A dynamic member first receives a member ID and then joins with that ID in a second request. Otherwise every retry
@@ -118,8 +118,8 @@ impl ClassicGroup {
             // The member missed the response to its previous JoinGroup request, so resend that response.
             GroupState::CompletingRebalance if is_unchanged => self.reply_joined(reply_to, id, out),
             GroupState::Stable if is_unchanged && !is_leader => self.reply_joined(reply_to, id, out),
-            // The group leader watches topic metadata, so a JoinGroup request from the leader of a stable group signals that a new
-            // assignment is needed.
+            // The group leader watches topic metadata, so if the leader of a stable group sends JoinGroup, the group needs a new
+            // assignment.
             GroupState::CompletingRebalance | GroupState::Stable => {
                 self.prepare_rebalance(rules, out);
                 self.rejoin(joining, rules, out);
@@ -142,7 +142,7 @@ impl ClassicGroup {
         }
         self.members.insert(id.clone(), member);
         self.leader.get_or_insert_with(|| id.clone());
-        // A new member sends no heartbeats while its JoinGroup request is pending. If its client has disappeared, this timeout
+        // A new member sends no heartbeats while its JoinGroup request is pending. If the client has disappeared, this timeout
         // removes the member regardless of how long the rebalance takes (KAFKA-7610).
         out.timers.push((ClassicTimer::Session(id.clone()), Some(NEW_MEMBER_JOIN_TIMEOUT)));
         self.has_new_member |= self.is_in_initial_delay;
@@ -270,8 +270,7 @@ impl ClassicGroup {
         self.complete_join(rules, out);
     }
 
-    /// Completes the join phase if all members have joined, unless the group is still waiting for new members during the initial
-    /// delay.
+    /// Completes the join phase if all members have joined and the initial rebalance delay is not running.
     pub(super) fn maybe_complete_join(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         if !self.is_in_initial_delay {
             self.complete_join_if_all_joined(rules, out);
@@ -343,8 +342,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Selects the group's assignor by vote. Each member votes for its preferred assignor among those that all members support, and
-    /// a tie goes to the earliest vote in member order.
+    /// Selects the group's assignor by vote. Each member votes for its preferred assignor among those that all members support. In
+    /// a tie, the assignor that received the earliest vote (in member order) wins.
     fn select_protocol(&self) -> Option<String> {
         let is_common = |name: &str| self.members.values().all(|member| member.supports(name));
         let vote = |member: &ClassicMember| member.protocols.iter().map(|(name, _)| name.clone()).find(|name| is_common(name));

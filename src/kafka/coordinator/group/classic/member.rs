@@ -18,7 +18,7 @@ pub struct ClassicMember {
     pub session_timeout: Duration,
     /// The maximum time that the member may take to rejoin during a rebalance.
     pub rebalance_timeout: Duration,
-    /// The assignors that the member supports in order of preference, each with its subscription.
+    /// The member's supported assignors, in order of preference, each with its subscription.
     pub protocols: Vec<(String, Subscription)>,
     /// The member's partitions in the current generation.
     pub assignment: Vec<NamedPartition>,
@@ -93,8 +93,8 @@ impl ClassicMember {
     }
 
     pub(super) fn to_value(&self, id: &MemberId, protocol: Option<&str>) -> GroupMetadataMember {
-        // Store the selected assignor first. Kafka differs: Kafka's coordinator stores only the selected assignor, so after a
-        // failover the new coordinator does not know the members' other assignors until they rejoin.
+        // Store the selected assignor first. Kafka differs: Kafka's coordinator stores only the selected assignor. After a
+        // failover, the new coordinator does not know the members' other assignors until they rejoin.
         let mut protocols = self.protocols.clone();
         protocols.sort_by_key(|(name, _)| Some(name.as_str()) != protocol);
         GroupMetadataMember {

@@ -74,9 +74,9 @@ pub struct ClassicGroup {
     pub(super) has_new_member: bool,
     /// Whether a previously empty group is waiting `group.initial.rebalance.delay.ms` for more members.
     pub(super) is_in_initial_delay: bool,
-    /// Whether the leader has sent an assignment for this generation that is not committed yet.
+    /// Whether the leader's assignment for this generation has been received but not yet committed.
     pub(super) has_uncommitted_assignment: bool,
-    /// The time by which the initial delay may still be extended without exceeding the rebalance timeout.
+    /// The amount of time that can still be added to the initial delay without exceeding the rebalance timeout.
     pub(super) remaining_delay: Duration,
     /// The time at which the group entered its current state.
     pub(super) changed_at: Timestamp,
@@ -254,7 +254,7 @@ impl ClassicGroup {
         match self.state {
             // The member has joined the new generation but has not received its assignment, so it has nothing to commit.
             GroupState::CompletingRebalance => Err(ErrorCode::RebalanceInProgress),
-            // During the join phase, members may still commit the records that they processed in the old generation.
+            // During the join phase, members may still commit offsets for the records that they processed in the old generation.
             GroupState::Stable | GroupState::PreparingRebalance => Ok(()),
             GroupState::Empty | GroupState::Dead | GroupState::Assigning | GroupState::Reconciling => {
                 Err(ErrorCode::UnknownMemberId)

@@ -58,15 +58,15 @@ impl ClassicGroup {
             member.has_synced = true;
             out.timers.push((ClassicTimer::Session(request.member.clone()), None));
         }
-        // Only the first assignment in a generation counts, so a retried SyncGroup request from the leader cannot replace the
-        // assignment being written. Kafka differs: Kafka's coordinator writes every assignment, so the next coordinator may load a
-        // different assignment from the one that the members received.
+        // Only the first assignment in a generation counts. If the leader retries SyncGroup, the retry cannot replace the
+        // assignment that is being written. Kafka differs: Kafka's coordinator writes every assignment, so the next coordinator may
+        // load a different assignment from the one that the members received.
         if self.leader.as_ref() != Some(&request.member) || self.has_uncommitted_assignment {
             return;
         }
         let mut assignment: SortedMap<MemberId, Vec<NamedPartition>> = request.assignments.iter().cloned().collect();
         for (id, member) in &mut self.members {
-            // A member that the leader omitted receives no partitions.
+            // If the leader's assignment omits a member, that member receives no partitions.
             member.assignment = assignment.remove(id).unwrap_or_default();
         }
         self.has_uncommitted_assignment = true;

@@ -1,5 +1,5 @@
 //! Supports classic members in a consumer-protocol group during a rolling upgrade (KIP-848). The coordinator serves JoinGroup,
-//! SyncGroup, Heartbeat and LeaveGroup requests from its own target assignment, so there is no group leader and no member waits for
+//! SyncGroup, Heartbeat and LeaveGroup requests from its own target assignment. There is no group leader, and no member waits for
 //! the others.
 //!
 //! A classic member advances toward its target assignment only by rejoining. The coordinator triggers a rejoin by responding to a
@@ -86,8 +86,8 @@ impl ConsumerGroup {
         if request.protocols.iter().any(|(name, _)| is_common(name)) { Ok(()) } else { Err(ErrorCode::InconsistentGroupProtocol) }
     }
 
-    /// Looks up a static classic member. Returns the member's previous state and the ID of any member that it replaces, or fails
-    /// with UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID.
+    /// Looks up a static classic member. Returns the member's previous state and the ID of any member that it replaces. Fails with
+    /// UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID.
     fn classic_static(&self, id: &MemberId, instance: &InstanceId) -> Result<(Member, Option<MemberId>), ErrorCode> {
         let present = self.static_members.get(instance).and_then(|id| self.members.get(id).map(|member| (id, member)));
         match present {
@@ -245,8 +245,8 @@ fn metadata_of(request: &JoinGroupRequest, subscription: &Subscription) -> Membe
 }
 
 /// Returns the partitions that a classic member owns, in sorted order. The coordinator trusts the member's list of owned partitions
-/// if the list is from the current generation or contains only partitions that the member holds. A member that sends any other list
-/// is assumed to own no partitions.
+/// if the list is from the current generation or contains only partitions that the member holds. Otherwise, the coordinator assumes
+/// that the member owns no partitions.
 fn owned_of(before: &Member, subscription: &Subscription, environment: Environment<'_>) -> Vec<TopicPartition> {
     let partitions = subscription.owned.iter();
     let supported = partitions.filter_map(|owned| environment.topics.partition(&owned.topic, owned.partition));

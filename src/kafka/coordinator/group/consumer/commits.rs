@@ -1,8 +1,8 @@
 //! Validates offset commits and offset fetches for a consumer-protocol group (KIP-848).
 //!
 //! Invariant: a commit must carry the member's current epoch, with one exception. An earlier epoch is accepted if the member has
-//! owned every committed partition continuously since that epoch (KIP-1251). A member that has lost a partition without noticing
-//! therefore cannot overwrite the new owner's commits. A commit is still accepted if the member has only gained partitions, or if a
+//! owned every committed partition continuously since that epoch (KIP-1251). As a result, a member that has unknowingly lost a
+//! partition cannot overwrite the new owner's commits. A commit is still accepted if the member has only gained partitions, or if a
 //! heartbeat overtook the commit.
 
 use super::state::ConsumerGroup;
@@ -46,8 +46,8 @@ impl ConsumerGroup {
 
     fn check_member_epoch(&self, member: &MemberId, epoch: i32) -> Result<(), ErrorCode> {
         let member = self.members.get(member).ok_or(ErrorCode::UnknownMemberId)?;
-        // The epoch must match exactly. A lower epoch may predate the revocation of a partition, and a higher epoch was never
-        // issued.
+        // The epoch must match exactly. A lower epoch may date from before a partition was revoked, and the coordinator has never
+        // issued a higher epoch.
         if member.current.epoch == epoch {
             Ok(())
         } else if member.is_classic() {

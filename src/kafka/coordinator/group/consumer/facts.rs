@@ -29,8 +29,8 @@ pub(super) fn assignment_decided(
     GroupFact::AssignmentDecided { group: group.id.clone(), assignment: Arc::new(facts) }
 }
 
-/// Builds the event for a change to a member's epoch or held partitions, including partitions pending revocation. Returns `None` if
-/// nothing changed.
+/// Builds the event for a change to a member's epoch or to the partitions that it holds, including partitions pending revocation.
+/// Returns `None` if nothing changed.
 pub(super) fn reconciled(group: &ConsumerGroup, id: &MemberId, current: &CurrentAssignment) -> Option<GroupFact> {
     let in_order = |current: &CurrentAssignment| {
         let mut held: Vec<TopicPartition> = current.held().collect();

@@ -13,9 +13,9 @@
 //! UNRELEASED_INSTANCE_ID until the session expires. The simulator recognizes the retry and accepts it.
 //!
 //! Kafka differs: Kafka's coordinator sends a new assignment only once. After a late or duplicate heartbeat, the response with the
-//! assignment can go to an abandoned connection. The member then never learns of its new partitions, so they have no consumer even
-//! though the group appears stable. The simulator repeats the assignment in every response until the member reports owning exactly
-//! those partitions.
+//! assignment can go to an abandoned connection. The member then never learns of its new partitions, so nothing consumes those
+//! partitions even though the group appears stable. The simulator repeats the assignment in every response until the member reports
+//! owning exactly those partitions.
 
 use std::sync::Arc;
 
@@ -37,8 +37,8 @@ pub type HeartbeatDecision = Decision<ConsumerGroupHeartbeatResponse>;
 
 impl ConsumerGroup {
     /// Handles a ConsumerGroupHeartbeat request. If the group does not exist and the heartbeat has epoch 0, the caller first
-    /// creates the group with [`ConsumerGroup::new`]. For any other epoch, the caller returns GROUP_ID_NOT_FOUND for a missing
-    /// group.
+    /// creates the group with [`ConsumerGroup::new`]. If the group does not exist and the epoch is not 0, the caller returns
+    /// GROUP_ID_NOT_FOUND.
     ///
     /// Returns INVALID_REQUEST, UNSUPPORTED_ASSIGNOR or INVALID_REGULAR_EXPRESSION if the request is invalid. Returns
     /// GROUP_MAX_SIZE_REACHED, UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, FENCED_INSTANCE_ID or UNRELEASED_INSTANCE_ID if the member
@@ -149,8 +149,8 @@ impl ConsumerGroup {
         if *id == request.member && !member.has_left_temporarily() {
             return Ok((member.clone(), None));
         }
-        // The old process still appears to be alive, so the new process must wait until the old process leaves or its session
-        // expires. During an upgrade, a consumer-protocol member may replace a classic member immediately.
+        // The old process still appears to be alive, so the new process must wait for it to leave or time out. During an upgrade, a
+        // consumer-protocol member may replace a classic member immediately.
         if !member.has_left_temporarily() && !member.is_classic() {
             return Err(ErrorCode::UnreleasedInstanceId);
         }
@@ -184,7 +184,7 @@ fn validate(request: &ConsumerGroupHeartbeatRequest, environment: Environment<'_
     if is_known { Ok(()) } else { Err(ErrorCode::UnsupportedAssignor) }
 }
 
-/// Returns FENCED_MEMBER_EPOCH unless the member may use the given epoch.
+/// Returns FENCED_MEMBER_EPOCH if the given epoch is not valid for the member.
 fn check_epoch(current: &CurrentAssignment, epoch: i32, owned: Option<&[TopicPartition]>) -> Result<(), ErrorCode> {
     // If the response with the new epoch was lost, the member may continue as long as it owns only partitions in its current
     // assignment (KIP-848).

@@ -18,8 +18,8 @@ use tribunal_model::event::{GroupFact, LeaveReason, MemberId};
 use tribunal_model::protocol::ConsumerGroupHeartbeatRequest;
 
 impl ConsumerGroup {
-    /// Handles a heartbeat that leaves the group with epoch -1 or -2. Returns UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID if the sender
-    /// is not a current member.
+    /// Handles a heartbeat with epoch -1 or -2, which a member sends to leave the group. Returns UNKNOWN_MEMBER_ID or
+    /// FENCED_INSTANCE_ID if the sender is not a current member.
     pub(super) fn leave(
         &self,
         request: &ConsumerGroupHeartbeatRequest,
@@ -104,7 +104,8 @@ impl ConsumerGroup {
     pub fn remove_members(&self, removed: &SortedSet<MemberId>, why: LeaveReason, environment: Environment<'_>) -> Decision<()> {
         let mut decision = Decision::only(());
         for member in removed {
-            // Write the member tombstone last, because Kafka's replay rejects it while the member still has an assignment.
+            // Write the member tombstone last, because Kafka rejects that tombstone during log replay if the member still has an
+            // assignment.
             decision.records.push(ConsumerRecord::Current(member.clone(), None));
             decision.records.push(ConsumerRecord::Target(member.clone(), None));
             decision.records.push(ConsumerRecord::Member(member.clone(), None));

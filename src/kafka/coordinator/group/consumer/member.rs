@@ -1,5 +1,5 @@
 //! The coordinator's state for one member of a consumer-protocol group (KIP-848). The member's metadata and current assignment are
-//! each stored in an [`Arc`], so a heartbeat that changes nothing copies nothing.
+//! each stored in an [`Arc`], so they are copied only if a heartbeat changes them.
 //!
 //! Invariant: `assigned` and `revoking` are disjoint, and a member in the `Unrevoked` state has at least one partition to revoke. A
 //! member's epoch never decreases, except to [`LEAVE_GROUP_STATIC_MEMBER_EPOCH`].
@@ -53,7 +53,7 @@ pub struct MemberMetadata {
 pub struct ClassicMemberMetadata {
     /// The time after which the coordinator removes a member that sends no heartbeats.
     pub session_timeout: Duration,
-    /// The assignors that the member supports in order of preference, each with its subscription.
+    /// The member's supported assignors, in order of preference, each with its subscription.
     pub protocols: Vec<(String, Subscription)>,
 }
 
@@ -131,7 +131,7 @@ impl Default for Member {
 }
 
 impl CurrentAssignment {
-    /// Returns the partitions that cannot be assigned to another member because this member owns them or has not revoked them yet.
+    /// Returns the partitions that this member owns or has not revoked yet. These partitions cannot be assigned to another member.
     pub fn held(&self) -> impl Iterator<Item = TopicPartition> {
         self.assigned.iter().chain(&self.revoking).copied()
     }
@@ -143,8 +143,8 @@ impl CurrentAssignment {
         self.since.get(index).map(|(_, epoch)| *epoch)
     }
 
-    /// Records the epoch in which each held partition was assigned. Partitions that were not held in `before` get the current
-    /// epoch.
+    /// Stores the epoch in which each of the member's partitions was assigned. Partitions that were not held in `before` get the
+    /// current epoch.
     #[must_use]
     pub fn dated(mut self, before: &Self) -> Self {
         let mut since: Vec<_> = self.held().map(|held| (held, before.held_since(held).unwrap_or(self.epoch))).collect();

@@ -195,8 +195,8 @@ impl<'a> UpdateDraft<'a> {
         own_target
     }
 
-    /// Returns whether this request triggers a new target assignment. Only heartbeats trigger assignments, so a member that joins
-    /// too soon after the previous assignment receives its partitions in a later heartbeat.
+    /// Returns whether this request triggers a new target assignment. Only heartbeats trigger assignments. If a member joins too
+    /// soon after the previous assignment, it receives its partitions in a later heartbeat.
     fn computes_target(&self) -> bool {
         self.epoch.epoch > self.group.target_epoch && self.group.may_assign(self.environment)
     }

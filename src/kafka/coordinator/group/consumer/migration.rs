@@ -24,7 +24,7 @@ use tribunal_model::event::{GroupFact, GroupId, GroupKind};
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::ConsumerGroupHeartbeatRequest;
 
-/// The reason why only classic members remain in a group.
+/// The reason that a group has only classic members left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DowngradeCause {
     /// The last consumer-protocol member left the group.
@@ -89,8 +89,8 @@ impl ConsumerGroup {
         let currents = self.members.keys().map(|member| ConsumerRecord::Current(member.clone(), None));
         let targets = self.targets.keys().map(|member| ConsumerRecord::Target(member.clone(), None));
         let members = self.members.keys().map(|member| ConsumerRecord::Member(member.clone(), None));
-        // Write the epoch tombstones last, because Kafka's replay rejects the tombstone of a group that still has members or target
-        // assignments.
+        // Write the epoch tombstones last, because during log replay Kafka rejects the tombstone of a group that still has members
+        // or target assignments.
         let rest = [ConsumerRecord::TargetEpoch(None), ConsumerRecord::Group(None)];
         currents.chain(targets).chain(members).chain(rest).collect()
     }

@@ -3,8 +3,8 @@
 //! Each member sends periodic heartbeats that report its subscription and the partitions it owns. When the membership, a
 //! subscription or a subscribed topic changes, the coordinator bumps the group epoch and computes a new target assignment. The
 //! coordinator then uses heartbeat responses to move each member toward its target independently. A member first revokes the
-//! partitions that it must lose, and receives new partitions once their previous owners have released them. Unlike the classic
-//! protocol, a rebalance never makes all members wait for each other.
+//! partitions that are no longer in its target. The member then receives new partitions once their previous owners have released
+//! them. Unlike the classic protocol, this protocol never makes all members wait for each other during a rebalance.
 //!
 //! ```text
 //! group epoch    increases when a member joins, leaves or changes its subscription, or when a subscribed topic changes

@@ -28,20 +28,20 @@ pub(super) struct ReconcileInputs<'a> {
     pub(super) epoch: i32,
     /// The member's target assignment, in sorted order.
     pub(super) target: &'a [TopicPartition],
-    /// The partitions that the member reports owning, in sorted order. If the request contains no report, the member is assumed to
-    /// have revoked nothing.
+    /// The partitions that the member reports owning, in sorted order. If the request does not list the owned partitions, the
+    /// member is assumed to have revoked nothing.
     pub(super) owned: Option<&'a [TopicPartition]>,
 }
 
-/// Returns the member's assignment after one reconciliation step, which is unchanged if the member must wait. `is_held` reports
-/// whether any member holds a given partition.
+/// Returns the member's assignment after one reconciliation step. The assignment is unchanged if the member must wait. `is_held`
+/// reports whether any member holds a given partition.
 pub(super) fn step(member: &Member, goal: ReconcileInputs<'_>, is_held: impl Fn(TopicPartition) -> bool) -> Arc<CurrentAssignment> {
     let current = &member.current;
     let waits = match current.state {
         MemberState::Stable => current.epoch == goal.epoch,
         // The member keeps its epoch and receives no new partitions until it has completed its revocations.
         MemberState::Unrevoked => goal.still_owns(&current.revoking),
-        // Check on every heartbeat whether the awaited partitions have been released.
+        // Check on every heartbeat whether the other members have released the partitions that this member is waiting for.
         MemberState::Unreleased => false,
     };
     if waits {

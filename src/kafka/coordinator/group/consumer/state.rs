@@ -31,11 +31,11 @@ pub struct ConsumerGroup {
     held: SortedMap<TopicPartition, MemberId>,
     /// The compiled regular expressions of the members' pattern subscriptions.
     pub(super) patterns: SortedMap<String, Pattern>,
-    /// The metadata version in which the subscribed topics were last resolved.
+    /// The metadata version that was last used to resolve the subscribed topics.
     pub(super) metadata_seen: Option<u64>,
     /// The time at which this coordinator last computed a target assignment.
     assigned_at: Option<Instant>,
-    /// The sorted partitions that each member most recently reported to this coordinator.
+    /// The partitions that each member most recently reported to this coordinator, in sorted order.
     reported: SortedMap<MemberId, Vec<TopicPartition>>,
 }
 
@@ -128,13 +128,13 @@ impl ConsumerGroup {
         }
     }
 
-    /// Records the metadata version in which the subscribed topics were resolved, so that they are not resolved again until the
+    /// Stores the metadata version that was used to resolve the subscribed topics. The topics are not resolved again until the
     /// metadata changes.
     pub fn note_metadata_seen(&mut self, version: u64) {
         self.metadata_seen = Some(version);
     }
 
-    /// Records the time at which a target assignment was computed.
+    /// Stores the time at which a target assignment was computed.
     ///
     /// Kafka differs: Kafka's coordinator persists the time of the last assignment, so the assignment interval survives a
     /// coordinator failover. In the simulator, a failover resets the interval.
@@ -142,15 +142,15 @@ impl ConsumerGroup {
         self.assigned_at = Some(at);
     }
 
-    /// Returns whether a new target assignment may be computed now. The first assignment is immediate, but later assignments are
-    /// rate-limited so that members joining at about the same time share one assignment (KIP-1263).
+    /// Returns whether a new target assignment may be computed now. The first assignment is immediate. Later assignments are
+    /// rate-limited, so that members joining at about the same time share one assignment (KIP-1263).
     pub(super) fn may_assign(&self, environment: Environment<'_>) -> bool {
         let interval = environment.timings.assignment_interval;
         self.target_epoch == 0 || self.assigned_at.is_none_or(|at| environment.now >= at.plus(interval))
     }
 
-    /// Records the partitions that a member reports owning. The report is not persisted, because members send a full report to a
-    /// new coordinator.
+    /// Stores the list of owned partitions that a member has reported. The report is not persisted, because members send a full
+    /// report to a new coordinator.
     pub fn note_reported(&mut self, member: &MemberId, owned: &[TopicPartition]) {
         if self.members.contains_key(member) {
             let mut owned = owned.to_vec();
