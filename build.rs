@@ -15,7 +15,7 @@ fn root() -> String {
 
 /// Scenarios whose suggested reading order is not alphabetical. All other scenarios are listed after these, sorted by name.
 const FIRST: &[&str] = &[
-    // When several lessons share a chapter number, passing just that number on the command line selects the lesson listed first.
+    // If several lessons share a chapter number, that number alone selects the first lesson listed here.
     "08-three-controllers",
     "13-transfers",
     "21-three-regions",

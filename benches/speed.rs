@@ -27,7 +27,7 @@ use tribunal::trace::course::Course;
 use tribunal::trace::{Recorder, Trace};
 use tribunal::trial::Trial;
 
-/// The allocator that the `tribunal` binary also uses.
+/// The same allocator that the `tribunal` binary uses.
 #[cfg(unix)]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -46,7 +46,7 @@ const JUMPED_EVENTS: u32 = 100_000;
 /// The number of events between two simulator snapshots.
 const WORLD_EVERY: u32 = 5_000;
 const LONG_SEED: u64 = 1;
-/// The argument that makes this program measure its own memory usage.
+/// The command-line argument that makes this program measure its own memory usage.
 const MEMORY: &str = "--measure-memory";
 
 fn main() {
@@ -216,7 +216,7 @@ fn worlds_along(events: u32) -> Vec<Session> {
     worlds
 }
 
-/// Returns the simulator state at the end of the state machine call that emitted the event at `step`.
+/// Returns the simulator state just after the state machine call that emitted the event at `step`.
 fn world_at(worlds: &[Session], step: Step) -> Option<Session> {
     let earlier = worlds.partition_point(|session| session.world().next_step() <= step);
     let mut session = worlds.get(earlier.checked_sub(1)?)?.clone();
@@ -229,7 +229,7 @@ fn random_step(luck: &mut ChaCha8Rng, trace: &Trace) -> Step {
     Step(u32::try_from(luck.next_u64() % events).unwrap_or(u32::MAX))
 }
 
-/// Returns the first `events` events of an extended `storm` run, with all checks enabled.
+/// Returns the first events of an extended `storm` run with all checks enabled. `events` is the number of events to return.
 fn long_storm(events: u32) -> Trace {
     let scenario = drawn_out_storm(events);
     let mut recorder = Recorder::new(true);
@@ -243,7 +243,7 @@ fn long_storm(events: u32) -> Trace {
     recorder.into_trace()
 }
 
-/// Returns the `storm` scenario with its load and faults extended to produce at least `events` events.
+/// Returns the `storm` scenario with its load and faults extended, so that a run produces at least the given number of events.
 fn drawn_out_storm(events: u32) -> Scenario {
     // One minute of `storm` produces more than 40,000 events.
     let more = (events / 40_000) * 60;

@@ -18,7 +18,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     println!("acks=1: {} of {} seeds lose an acknowledged record", batch.failed, batch.seeds);
 
     if let Some(failure) = batch.failures.first() {
-        // A batch of runs does not store events. Rerunning the failing seed reproduces the run and records its events.
+        // Events are not stored when many seeds are run at once. Rerunning the failing seed reproduces the run and records its
+        // events.
         let outcome = tribunal::run(&scenario, failure.seed);
         let check = outcome.check(failure.check).ok_or("the batch reported an unknown check")?;
         println!("\n{}", outcome.verdict(check));

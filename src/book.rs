@@ -11,7 +11,7 @@ const SUMMARY: &str = include_str!("../book/src/SUMMARY.md");
 /// An entry in the table of contents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Entry {
-    /// The heading of a part, which is a group of chapters in the book.
+    /// The heading of a group of chapters in the book.
     Part(&'static str),
     /// A page's name in [`PAGES`], followed by its title.
     Page(&'static str, &'static str),

@@ -43,8 +43,7 @@ pub struct Client<C: ClientContext = DefaultClientContext> {
     admin: OnceLock<KafkaClient>,
 }
 
-/// Returns the error that is reported when a client is created outside a simulated service, where there is no cluster to connect
-/// to.
+/// Returns the error for a client that is created outside a simulated service and so has no cluster to connect to.
 pub(crate) fn no_service() -> KafkaError {
     let why = "this code is not running in a simulated service: run it with `tribunal::service`, or build without the \
      `simulation` feature";

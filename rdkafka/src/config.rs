@@ -161,7 +161,8 @@ impl ClientConfig {
             ("retry.backoff.max.ms", self.get("retry.backoff.max.ms").unwrap_or("1000")),
             ("linger.ms", self.first(&["linger.ms", "queue.buffering.max.ms"]).unwrap_or("5")),
             ("batch.size", self.get("batch.size").unwrap_or("1000000")),
-            // This value mirrors `queue.buffering.max.kbytes`. In the simulation, each batch reserves its full size.
+            // This value mirrors `queue.buffering.max.kbytes`. In the simulation, each batch reserves buffer space for its full
+            // size.
             ("buffer.memory", "1073741824"),
             // In librdkafka a send never blocks, so a record waits for topic metadata for up to the delivery timeout.
             ("max.block.ms", timeout),

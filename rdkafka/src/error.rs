@@ -8,7 +8,7 @@ pub use crate::types::{RDKafkaConfRes, RDKafkaErrorCode};
 /// The result type of Kafka operations.
 pub type KafkaResult<T> = Result<T, KafkaError>;
 
-/// An error from a transactional operation. Its methods indicate whether to retry, abort or stop.
+/// An error from a transactional operation. The error's methods indicate whether to retry, abort or stop.
 #[derive(Clone, PartialEq, Eq)]
 pub struct RDKafkaError {
     code: RDKafkaErrorCode,
@@ -60,7 +60,7 @@ impl RDKafkaError {
     /// Returns whether the transaction must be aborted.
     #[must_use]
     pub fn txn_requires_abort(&self) -> bool {
-        // A call in the wrong state has no effect, so it does not require an abort.
+        // A call that is made in the wrong transaction state has no effect, so it does not require an abort.
         !self.is_fatal() && !self.is_retriable() && self.code != RDKafkaErrorCode::State
     }
 }

@@ -30,7 +30,7 @@ pub enum Offset {
     Invalid,
     /// An absolute offset.
     Offset(i64),
-    /// The offset that lies this many records before the end of the log.
+    /// An offset relative to the end of the log, given as a number of records.
     OffsetTail(i64),
 }
 
@@ -76,7 +76,8 @@ impl Offset {
 struct Element {
     topic: String,
     partition: i32,
-    /// The offset in librdkafka's representation. The field is atomic because the API allows changes through a shared list.
+    /// The offset in librdkafka's representation. The field is atomic because the API allows changes through a shared reference to
+    /// the list.
     offset: AtomicI64,
     metadata: OnceLock<String>,
 }

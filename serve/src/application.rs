@@ -29,8 +29,8 @@ pub struct Seen {
 }
 
 impl Seen {
-    /// Records that the command under test has exited. From this point on, injected faults no longer test anything, and the clients
-    /// that are still connected are tracked.
+    /// Notes that the command under test has exited. From this point on, injected faults cannot affect the application. The
+    /// clients that are still connected are tracked.
     pub fn end_of_command(&mut self) {
         self.applications.end();
         self.connected = Some(BTreeSet::new());

@@ -39,7 +39,7 @@ pub(crate) struct ClientCall<'c> {
 }
 
 impl CallPlan {
-    /// Returns whether this `CallPlan` sends exactly one request to the broker, and that request has the API key `key`.
+    /// Returns whether this `CallPlan` consists of a single broker request with the given API key.
     pub fn is_request_of(&self, key: i16) -> bool {
         match self {
             Self::Ask(requests, _) => matches!(&requests[..], [request] if i16::from(request.api() as u8) == key),

@@ -58,7 +58,7 @@ impl Caller {
         self.is_calling.store(false, Ordering::Relaxed);
     }
 
-    /// Returns the diagnostics about clients that have accumulated since the last call.
+    /// Returns the client diagnostics that have accumulated since the last call.
     #[must_use]
     pub fn take_notes(&self) -> Vec<String> {
         std::mem::take(&mut self.notes.lock().unwrap_or_else(PoisonError::into_inner))

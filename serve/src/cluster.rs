@@ -151,7 +151,7 @@ pub(crate) fn uuid_of(topic: TopicId) -> Uuid {
     Uuid(id)
 }
 
-/// Converts a UUID back into a topic ID, or returns `None` if the simulator cannot have issued the UUID.
+/// Converts a UUID back into a topic ID, or returns `None` if the UUID is not in the simulator's format.
 pub(crate) fn topic_of(id: Uuid) -> Option<TopicId> {
     let number = id.0.strip_prefix(&TOPIC_ID_PREFIX)?;
     number.try_into().ok().map(|number| TopicId(u32::from_be_bytes(number)))

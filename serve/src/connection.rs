@@ -57,15 +57,15 @@ pub(crate) struct ClientConnection {
     pub peer: IpAddr,
     /// The time of the last read or write.
     pub last_used: Instant,
-    /// The simulated process that represents the client's application. The first request sets this field.
+    /// The simulated process that represents the client's application. This field is set when the first request arrives.
     pub client: ProcessId,
-    /// The corresponding simulated connection, which the first request opens.
+    /// The corresponding simulated connection, which is opened when the first request arrives.
     pub number: Option<ConnectionNumber>,
     pub pending: Option<Pending>,
     /// A request that is waiting for its application to be assigned a simulated process.
     pub parked: Option<Bytes>,
-    /// Whether the current client request was translated into other broker requests. If so, the simulator must be notified when the
-    /// client request completes. See `World::begin_call`.
+    /// Whether the current client request was translated into other broker requests. The simulator must be notified when a
+    /// translated request completes. See `World::begin_call`.
     pub is_in_parts: bool,
     pub tls: Option<Tls>,
     /// The SASL state, if the port uses SASL.
@@ -86,7 +86,7 @@ pub(crate) struct ClientConnection {
 pub(crate) enum End {
     /// The client closed the connection, or the connection was lost.
     Gone,
-    /// The first bytes belong to another protocol.
+    /// The first bytes show that the client is not using the Kafka protocol.
     NotKafka(&'static str),
     /// The API or its version is not supported.
     NotServed { key: i16, version: i16, client: String },

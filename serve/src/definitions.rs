@@ -30,7 +30,7 @@ fn documented(owner: Owner, name: &str) -> Option<(bool, &'static str)> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Definition {
     pub name: &'static str,
-    /// The type in lowercase, such as `long` or `list`.
+    /// The name of the key's type in lowercase, such as `long` or `list`.
     kind: &'static str,
     /// The default value. `None` represents Kafka's null.
     pub default: Option<&'static str>,

@@ -24,8 +24,8 @@ pub enum AddressError {
 
 /// The addresses to advertise to clients instead of the listen addresses, for use behind a proxy or a container's port mapping.
 ///
-/// The text form is either the first broker's address, with the other brokers on consecutive ports, or a comma-separated list with
-/// one address per broker.
+/// The text form is either a single address or a comma-separated list with one address per broker. A single address belongs to the
+/// first broker, and the other brokers use consecutive ports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Advertised(Vec<(String, u16)>);
 
@@ -60,7 +60,7 @@ pub struct Endpoints {
 }
 
 impl Endpoints {
-    /// Assigns consecutive ports starting at `first_port`. If `first_port` is 0, each broker gets any free port.
+    /// Assigns consecutive ports starting at `first_port`. If `first_port` is 0, each broker gets an arbitrary free port.
     ///
     /// Returns an error if the host name cannot be resolved or the ports would exceed 65535.
     pub fn new(host: &str, first_port: u16, brokers: u16) -> Result<Self, AddressError> {
@@ -92,7 +92,7 @@ impl Endpoints {
         Ok(self)
     }
 
-    /// Records the port that a broker is listening on.
+    /// Stores the port that a broker is listening on.
     pub(crate) fn set_port(&mut self, broker: BrokerId, port: u16) {
         if let Some(known) = usize::from(broker.0).checked_sub(1).and_then(|index| self.ports.get_mut(index)) {
             *known = port;

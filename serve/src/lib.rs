@@ -5,7 +5,7 @@
 //! * [`host`] owns the sockets and the wall clock, and passes requests between clients and the simulator.
 //! * `port` manages a broker's listener, and `caller` lets other threads wake the server thread.
 //! * `connection` holds one socket's buffers and its in-flight request.
-//! * `call` maps a client request to simulated requests, and their responses to a client response.
+//! * `call` maps a client request to simulated requests, and maps their responses back to a client response.
 //! * `apis` translates between Kafka's messages and the simulator's internal messages, with one file per API family.
 //! * `cluster` exposes the broker state that the translation needs, such as topic names, topic IDs and broker addresses.
 //! * [`security`] implements SASL and TLS, including passwords and certificates. `rights` checks a client's permissions.

@@ -22,7 +22,7 @@ const FETCH_MAX: &str = "fetch.max.bytes";
 /// The configuration keys that affect external clients' connections but have no effect in a purely simulated run.
 pub const HOST_KEYS: [&str; 4] = [IDLE_MAX, PER_IP_MAX, REQUEST_MAX, FETCH_MAX];
 
-/// The cluster ID that is used unless the cluster is one of a linked pair.
+/// The default cluster ID, which linked clusters do not use.
 const CLUSTER_ID: &str = "TribunalServesTheseAAA";
 
 /// The socket settings that the scenario applies to all brokers.

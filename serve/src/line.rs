@@ -35,9 +35,10 @@ impl OtherCluster {
 
 /// Returns whether the application with this `client.id` is colocated with the other cluster.
 fn is_beside(other: &str, client: &str) -> bool {
-    // MirrorMaker 2 is colocated with its target cluster, regardless of the aliases that it uses for the two clusters. Its client
-    // IDs have the form `west->east|CONNECTOR|ROLE`, where the role identifies the cluster that the client connects to
-    // (`MirrorConnectorConfig`). The worker's own clients, such as `west-mm2-west->east-configs`, connect to the target cluster.
+    // MirrorMaker 2 is colocated with its target cluster, regardless of the aliases that it uses for the two clusters.
+    // MirrorMaker's client IDs have the form `west->east|CONNECTOR|ROLE`, where the role identifies the cluster that the client
+    // connects to (`MirrorConnectorConfig`). The worker's own clients, such as `west-mm2-west->east-configs`, connect to the target
+    // cluster.
     if client.contains("->") {
         let role = client.rsplit_once('|').map_or("", |(_, role)| role);
         return role == "replication-consumer" || role.contains("-source-");

@@ -22,7 +22,7 @@ pub struct Opened {
 #[derive(Clone, Copy, Debug)]
 pub struct Listen<'a> {
     pub host: &'a str,
-    /// The first broker's port. The other brokers use consecutive ports, and 0 gives each broker any free port.
+    /// The first broker's port. The other brokers use consecutive ports. A value of 0 gives each broker an arbitrary free port.
     pub port: u16,
     /// The addresses to advertise, or `None` to advertise the listen addresses.
     pub advertised: Option<&'a Advertised>,
@@ -63,7 +63,7 @@ pub fn open_protected(
     protection: Option<&Protection>,
     gate: impl FnOnce(Host) -> Box<dyn Gate>,
 ) -> Result<(Opened, Protected), OpenError> {
-    // Bind the ports first. If they are in use, the existing credential files may belong to a running cluster and must not be
+    // Bind the ports first. If the ports are in use, the existing credential files may belong to a running cluster and must not be
     // overwritten.
     let (mut host, opened) = bind(live, listen)?;
     let mechanisms = live.cluster_setting(MECHANISMS_KEY);

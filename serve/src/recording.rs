@@ -22,12 +22,13 @@ use tribunal::trace::stream::TraceStream;
 /// to open.
 const BYTES_MAX: u64 = 256 << 20;
 
-/// Records a session's events, up to a size limit.
+/// A recorder that stores a session's events, up to a size limit.
 pub(crate) struct SessionRecording {
     /// The trace stream, or `None` if a temporary file could not be created.
     stream: Option<TraceStream>,
     sends: u32,
-    /// The first send ID and the connection of each Produce request whose events have not been observed yet.
+    /// The Produce requests whose events have not been observed yet. Each entry holds the request's first send ID and its
+    /// connection.
     senders: VecDeque<(SendId, ConnectionNumber)>,
 }
 

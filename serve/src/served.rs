@@ -20,7 +20,7 @@ use crate::{Caller, Opened, now, open};
 pub struct Served {
     bootstrap: String,
     caller: Caller,
-    /// The channel for fault requests. Setting it to `None` stops the cluster's thread.
+    /// The channel for fault requests. Setting this field to `None` stops the cluster's thread.
     orders: Option<SyncSender<FaultOrder>>,
     thread: Option<JoinHandle<()>>,
 }

@@ -1,5 +1,5 @@
-//! Tests that the goods for each order are reserved under any fault. The book's chapter on property tests shows the first half of
-//! this file.
+//! Tests that the goods for each order are reserved no matter which faults occur. The book's chapter on property tests shows the
+//! first half of this file.
 
 use std::panic::catch_unwind;
 

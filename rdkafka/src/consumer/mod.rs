@@ -133,8 +133,8 @@ where
     /// Removes the given partitions from the current assignment.
     fn incremental_unassign(&self, assignment: &TopicPartitionList) -> KafkaResult<()>;
 
-    /// Returns whether the consumer lost its partitions involuntarily in this rebalance, in which case other members may already
-    /// own them.
+    /// Returns whether the consumer lost its partitions involuntarily in this rebalance. Other members may already own lost
+    /// partitions.
     fn assignment_lost(&self) -> bool;
 
     /// Moves the consumer's position in a partition to `offset`.

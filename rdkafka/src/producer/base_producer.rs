@@ -249,7 +249,7 @@ impl<C: ProducerContext> Producer<C> for BaseProducer<C> {
 }
 
 impl<C: ProducerContext> Drop for BaseProducer<C> {
-    /// Discards unsent records, as librdkafka does. Call [`Producer::flush`] first to avoid losing them.
+    /// Discards unsent records, as librdkafka does. Call [`Producer::flush`] first to avoid losing records.
     fn drop(&mut self) {
         self.client.kafka.tell(ClientCall::Close);
     }

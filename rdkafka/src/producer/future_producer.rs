@@ -106,7 +106,7 @@ impl<C: ClientContext + 'static> ClientContext for FutureProducerContext<C> {
 struct Inner<C: ClientContext + 'static>(Client<FutureProducerContext<C>>);
 
 impl<C: ClientContext + 'static> Drop for Inner<C> {
-    /// Discards unsent records, as librdkafka does. Call [`Producer::flush`] first to avoid losing them.
+    /// Discards unsent records, as librdkafka does. Call [`Producer::flush`] first to avoid losing records.
     fn drop(&mut self) {
         self.0.kafka.tell(ClientCall::Close);
     }

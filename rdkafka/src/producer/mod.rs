@@ -58,7 +58,7 @@ pub trait Producer<C: ClientContext = DefaultProducerContext> {
         }
     }
 
-    /// Waits until every record has either been delivered or failed.
+    /// Waits until every record has been delivered or has failed.
     fn flush<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
         let is_done = self.client().kafka.call(ClientCall::Flush).wait(timeout.into().simulated()).is_some();
         if is_done { Ok(()) } else { Err(KafkaError::Flush(RDKafkaErrorCode::OperationTimedOut)) }

@@ -31,7 +31,7 @@ fn a_stuck_service_is_not_run_again_whatever_its_name() {
     assert!(!failure.detail.contains("tribunal watch"), "writing a trace would repeat the run: {}", failure.detail);
 }
 
-/// Writes one order with the key `a`, followed by an invoice for each of `invoices`.
+/// Writes one order with the key `a`, followed by one invoice for each entry in `invoices`.
 async fn write(invoices: &[&str]) -> KafkaResult<()> {
     let producer: FutureProducer = ClientConfig::new().create()?;
     for (topic, key) in [("orders", "a")].into_iter().chain(invoices.iter().map(|key| ("invoices", *key))) {

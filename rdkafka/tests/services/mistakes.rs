@@ -92,7 +92,7 @@ async fn lost_answer(careless: bool) {
     }
 }
 
-/// Without idempotence, a batch that fails temporarily is retried after the other in-flight batches, which reorders the records.
+/// Without idempotence, a failed batch is retried after the other in-flight batches, so the records are reordered.
 async fn in_flight(careless: bool) {
     let producer =
         producer(&[("enable.idempotence", if careless { "false" } else { "true" }), ("batch.size", "1"), ("linger.ms", "0")]);

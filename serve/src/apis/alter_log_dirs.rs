@@ -1,4 +1,4 @@
-//! AlterReplicaLogDirs, which assigns a replica to a log directory.
+//! The AlterReplicaLogDirs API, which assigns a replica to a log directory.
 //!
 //! Kafka differs: replicas never move between log directories. A request for the replica's current directory succeeds, and all
 //! other directories are reported as if they were cordoned (KIP-1066).

@@ -65,7 +65,7 @@ struct ResourceChanges {
     /// Kafka's code for the resource type.
     kind: i8,
     name: String,
-    /// Each key with its new value. A value of `None` removes the current setting.
+    /// The configuration keys and their new values. A value of `None` removes the current setting.
     changes: Vec<(String, Option<String>)>,
     /// The error and its message, if the changes are rejected before they reach the controller.
     refusal: Option<(ErrorCode, String)>,

@@ -1,5 +1,6 @@
-//! Encodes the records of consumer protocol groups (KIP-848) in Kafka's format. A group consists of five record types: the group
-//! epoch, member metadata, the target assignment epoch, each member's target assignment, and each member's current assignment.
+//! Encodes the records of consumer protocol groups (KIP-848) in Kafka's format. A group is stored as five types of records: the
+//! group epoch, member metadata, the target assignment epoch, each member's target assignment, and each member's current
+//! assignment.
 //!
 //! Source: Kafka's `GroupCoordinatorRecordHelpers`.
 

@@ -1,5 +1,5 @@
-//! DescribeConfigs, which returns every configuration key that Kafka defines. For each key, the response lists the value from every
-//! source that sets the key.
+//! The DescribeConfigs API, which returns every configuration key that Kafka defines. For each key, the response lists the value
+//! from every source that sets the key.
 //!
 //! The simulated broker knows only the configuration keys that affect the simulation, and reports one source per key. Every other
 //! configuration key has either a stored value or Kafka's default.
@@ -138,7 +138,7 @@ impl Layers<'_> {
     fn dynamic(&self, resource: &ConfigResource, name: &str) -> Option<String> {
         let set = self.0.image.config_of(resource).find(|(key, _)| *key == name).map(|(_, value)| value.to_owned());
         // When eligible leader replicas (KIP-966) are enabled, `min.insync.replicas` always has a cluster-wide value. The
-        // controller initializes that value from its configuration file.
+        // controller initializes the cluster-wide value from its configuration file.
         let is_given = name == MIN_ISR && *resource == ConfigResource::Cluster && self.0.variants.elr.is_on();
         set.or_else(|| is_given.then(|| self.0.file.1.min_insync_replicas.to_string()))
     }
@@ -189,8 +189,8 @@ fn server_name(topic_key: &str) -> Option<&'static str> {
     modelled.or_else(|| of_server(topic_key)).or_else(|| of_server(&format!("log.{topic_key}")))
 }
 
-/// Returns the name of a broker setting, followed by its synonyms with larger time units, which apply when the setting is unset.
-/// Source: `DynamicBrokerConfig.brokerConfigSynonyms`.
+/// Returns the name of a broker setting, followed by its synonyms with larger time units. The synonyms apply when the setting is
+/// unset. Source: `DynamicBrokerConfig.brokerConfigSynonyms`.
 fn broker_names(name: &'static str) -> Vec<&'static str> {
     match name {
         "log.roll.ms" => vec![name, "log.roll.hours"],

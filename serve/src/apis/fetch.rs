@@ -66,7 +66,7 @@ pub(super) fn fetch(request: FetchRequest, call: &ClientCall<'_>) -> CallPlan {
     let isolation = if request.isolation_level == 1 { IsolationLevel::ReadCommitted } else { IsolationLevel::ReadUncommitted };
     let query = Query {
         replica: None,
-        // An unknown partition must not end the wait for the other partitions, or the consumer would fetch in a tight loop.
+        // An unknown partition must not make the fetch return early. Otherwise, the consumer would fetch in a tight loop.
         max_wait: if partitions.is_empty() { Duration::ZERO } else { millis_of(request.max_wait_ms) },
         min_bytes: u32::try_from(request.min_bytes).unwrap_or(0),
         max_bytes: u32::try_from(request.max_bytes).unwrap_or(0).min(call.fetch_max),

@@ -79,7 +79,7 @@ fn answer_coordinators(mut coordinators: Vec<Coordinator>, at: Version) -> CallP
 
 /// The protocol type that consumers use.
 pub(super) const CONSUMER: &str = "consumer";
-/// Separates a protocol type from a protocol name. Neither string can contain this character.
+/// The separator between a protocol type and a protocol name. Types and names cannot contain this character.
 const TYPE_END: char = '\0';
 
 /// Prefixes a protocol name with its type, unless the type is `consumer`.
@@ -193,7 +193,7 @@ pub(super) fn leave_group(request: LeaveGroupRequest, call: &ClientCall<'_>) -> 
     };
     let instances: Vec<Option<InstanceId>> = members.iter().map(|(_, instance)| instance.clone()).collect();
     CallPlan::ask(LeaveQuery { group: Arc::new(request.group_id), members }, move |reply: LeaveReply, _| {
-        // In versions with a member list, each member has its own error code.
+        // In request versions that have a member list, each member has its own error code.
         let error = if has_list { reply.error } else { reply.error.or_else(|| reply.members.iter().find_map(|(_, error)| *error)) };
         let members = reply.members.iter().zip(instances).map(|((member, error), instance)| MemberResponse {
             member_id: member.to_string(),

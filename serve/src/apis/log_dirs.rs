@@ -1,5 +1,5 @@
-//! DescribeLogDirs, which reports the size of each replica on a broker. The simulated broker does not implement DescribeLogDirs, so
-//! the sizes are read directly from the logs.
+//! The DescribeLogDirs API, which reports the size of each replica on a broker. The simulated broker does not implement
+//! DescribeLogDirs, so the sizes are read directly from the logs.
 
 use std::collections::BTreeMap;
 

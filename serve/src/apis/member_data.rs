@@ -1,10 +1,10 @@
 //! Member data in the classic group protocol: the subscription that a member sends in JoinGroup, and the assignment that the group
 //! leader sends in SyncGroup.
 //!
-//! Kafka's coordinator treats subscriptions and assignments as opaque bytes, but the simulated coordinator uses structs, so this
-//! module parses the bytes that consumers send. These structs cannot represent payloads from Kafka Connect or from an assignor with
-//! custom user data. Such a payload is encoded as a fake topic name and stored in the struct. The payload therefore ends up in the
-//! group's records and survives a coordinator crash.
+//! Kafka's coordinator treats subscriptions and assignments as opaque bytes. The simulated coordinator uses structs, so this module
+//! parses the bytes that consumers send. These structs cannot represent payloads from Kafka Connect or from an assignor with custom
+//! user data. Such a payload is encoded as a fake topic name and stored in the struct. The payload therefore ends up in the group's
+//! records and survives a coordinator crash.
 //!
 //! Source: Kafka's `ConsumerProtocol`.
 

@@ -1,4 +1,4 @@
-//! Metadata, DescribeCluster and DescribeTopicPartitions, which report broker addresses, topics, partitions and leaders.
+//! The Metadata, DescribeCluster and DescribeTopicPartitions APIs, which report broker addresses, topics, partitions and leaders.
 
 use tribunal::error::ErrorCode;
 use tribunal::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};

@@ -20,8 +20,8 @@ use crate::cluster::{OnWire as _, epoch_of, number_of};
 
 /// Converts a ListOffsets timestamp, which may be a negative sentinel, into an offset specification.
 ///
-/// Returns `None` for the tiered storage offsets, which no simulated partition has: the latest tiered offset (-5, KIP-1005) and the
-/// earliest offset pending upload (-6, KIP-1023).
+/// Returns `None` for the two tiered storage offsets, because simulated partitions have no tiered storage. These offsets are the
+/// latest tiered offset (-5, KIP-1005) and the earliest offset pending upload (-6, KIP-1023).
 fn spec_of(timestamp: i64, is_committed: bool, version: i16) -> Result<Option<OffsetSpec>, ErrorCode> {
     // Find the first version that supports this sentinel. Source: `ListOffsetsRequest.validateMinVersionForTimestamp`.
     let since = match timestamp {

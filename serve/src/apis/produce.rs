@@ -97,8 +97,8 @@ fn one_batch(records: Option<&Bytes>, at: Version) -> Result<Bytes, ErrorCode> {
     if has_more { Err(ErrorCode::InvalidRecord) } else { Ok(records.clone()) }
 }
 
-/// Returns the invalid records in a rejected batch, together with an error message. Clients retry the valid records or report them
-/// separately. Returns `None` if Kafka sends only the error code. Source: `LogValidator`.
+/// Returns the invalid records in a rejected batch, together with an error message. Clients either retry the batch's valid records
+/// or report them separately from the invalid records. Returns `None` if Kafka sends only the error code. Source: `LogValidator`.
 fn record_errors(
     error: ErrorCode,
     records: Option<&Bytes>,

@@ -1,4 +1,4 @@
-//! InitProducerId, which assigns a producer ID and epoch to an idempotent or transactional producer.
+//! The InitProducerId API, which assigns a producer ID and epoch to an idempotent or transactional producer.
 
 use std::sync::Arc;
 

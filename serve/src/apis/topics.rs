@@ -74,8 +74,8 @@ fn misfit(topic: &CreatableTopic) -> Option<(ErrorCode, String)> {
     Some((ErrorCode::InvalidReplicaAssignment, why))
 }
 
-/// Builds the CreateTopics response. `refused` holds the error for each topic that was not sent to the controller, and `reply`
-/// holds the results for the other topics in request order.
+/// Builds the CreateTopics response. `refused` holds the error for each topic that was not sent to the controller. `reply` holds
+/// the results for the other topics in request order.
 fn answer_created(
     query: &[NewTopic],
     refused: Vec<Option<(ErrorCode, String)>>,

@@ -1,5 +1,5 @@
-//! DescribeUserScramCredentials and AlterUserScramCredentials (KIP-554), and SASL requests that arrive outside an authentication
-//! exchange.
+//! Handles DescribeUserScramCredentials and AlterUserScramCredentials (KIP-554), as well as SASL requests that arrive outside an
+//! authentication exchange.
 //!
 //! The keys derived from a client's salted password stay in the server's credential store (`Vault`). The simulated controller
 //! receives only a numeric ID for those keys.
@@ -143,7 +143,7 @@ pub(super) fn alter(request: AlterUserScramCredentialsRequest, call: &ClientCall
     })
 }
 
-/// Reports that no quotas exist. `kafka-configs.sh --describe --entity-type users` requests quotas before it requests credentials.
+/// Reports that no quotas exist. `kafka-configs.sh --describe --entity-type users` fetches quotas before it fetches credentials.
 pub(super) fn describe_quotas(_: DescribeClientQuotasRequest, call: &ClientCall<'_>) -> CallPlan {
     let refusal = call.cluster.need_on_cluster(Operation::DescribeConfigs).err();
     let error_code = refusal.map_or(code::NONE, ErrorCode::number);

@@ -1,4 +1,4 @@
-//! ApiVersions, which reports the supported APIs, their version ranges, and the finalized features.
+//! The ApiVersions API, which reports the supported APIs, their version ranges, and the finalized features.
 
 use tribunal::config::TransactionRules;
 use tribunal::error::ErrorCode;
@@ -18,7 +18,7 @@ const PRODUCE: i16 = 0;
 const SOFTWARE: i16 = 3;
 /// The `metadata.version` level of Kafka 4.3.
 const METADATA_VERSION: i16 = 30;
-/// Each feature with its minimum and maximum supported level.
+/// The minimum and maximum supported level of each feature.
 const FEATURES: [(&str, i16, i16); 5] = [
     ("group.version", 0, 1),
     ("metadata.version", 7, METADATA_VERSION),
@@ -66,7 +66,7 @@ fn answer(cluster: &BrokerCluster<'_>, at: Version) -> CallPlan {
         max_version: *max,
         ..Default::default()
     });
-    // Clients that send ApiVersions requests below version 4 reject a feature whose minimum version is 0, so omit such features
+    // Before ApiVersions version 4, clients reject any feature with a minimum version of 0. Omit such features for those clients
     // (KAFKA-17011).
     let supported = supported.filter(|feature| at.number >= 4 || feature.min_version > 0);
     // A feature at level 0 is disabled and is not listed.
@@ -87,8 +87,8 @@ fn answer(cluster: &BrokerCluster<'_>, at: Version) -> CallPlan {
     CallPlan::answer(&body, at)
 }
 
-/// Returns the response to an unsupported ApiVersions version. The response uses version 0, which every client can parse, and lists
-/// the supported versions (KIP-511).
+/// Returns the response to an ApiVersions request with an unsupported version. The response uses version 0, which every client can
+/// parse, and lists the supported versions (KIP-511).
 pub(crate) fn unsupported() -> CallPlan {
     let api_keys = APIS.iter().filter(|api| api.key == KEY).map(version_of).collect();
     let body = ApiVersionsResponse { error_code: ErrorCode::UnsupportedVersion.number(), api_keys, ..Default::default() };

@@ -1,4 +1,4 @@
-//! AddRaftVoter and RemoveRaftVoter, which change the voters of the metadata quorum (KIP-853).
+//! The AddRaftVoter and RemoveRaftVoter APIs, which change the voters of the metadata quorum (KIP-853).
 
 use tribunal::error::ErrorCode;
 use tribunal::ids::{BrokerId, VoterKey};
@@ -12,8 +12,8 @@ use tribunal_wire::messages::remove_raft_voter::{RemoveRaftVoterRequest, RemoveR
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{broker_of, code, number_of};
 
-/// Returns the voter with this node ID. The directory ID is ignored, because DescribeQuorum does not report one that a client could
-/// send back.
+/// Returns the voter with this node ID. The directory ID is ignored, because DescribeQuorum does not report a directory ID for
+/// clients to use.
 fn voter_of(id: i32) -> Option<VoterKey> {
     let id = broker_of(id).filter(|id| *id != BrokerId(0))?;
     Some(VoterKey { voter: id.process(), directory: None })

@@ -52,7 +52,7 @@ const WAIT_MAX: Duration = Duration::from_millis(100);
 /// The maximum number of applications that get their own simulated process. The limit stops a client that uses a new ID for every
 /// connection from flooding the simulator.
 const APPLICATIONS_MAX: usize = 5_000;
-/// The name of the simulated process that is shared by all applications in excess of `APPLICATIONS_MAX`.
+/// The name of the simulated process that further applications share once `APPLICATIONS_MAX` is reached.
 const OTHERS: &str = "others";
 /// The maximum total size of incomplete requests across all connections, in bytes.
 const BUFFERED_MAX: usize = 200 << 20;
@@ -77,7 +77,7 @@ pub struct Host {
     caller: Caller,
     /// A wall-clock instant and the simulated time that corresponds to it.
     began: (std::time::Instant, Instant),
-    /// The simulated time beyond which the current round of socket I/O must not advance the clock.
+    /// The upper limit on simulated time for the current round of socket I/O.
     limit: Instant,
     endpoints: Endpoints,
     ports: Vec<Port>,
@@ -87,7 +87,7 @@ pub struct Host {
     numbers: BTreeMap<ConnectionNumber, usize>,
     /// The simulated process for each `client.id`, or `None` if the process has not been created yet.
     applications: BTreeMap<String, Option<ProcessId>>,
-    /// The connections whose request is waiting for its application's process to be created.
+    /// The connections that are waiting for their application's simulated process to be created.
     parked: Vec<usize>,
     recording: SessionRecording,
     scratch: Vec<u8>,
@@ -153,8 +153,8 @@ impl Host {
     }
 
     /// Configures this server as the cluster `name` in a pair of linked clusters. The two simulations stay in sync if they are
-    /// given the same `clock`. The `clock` argument pairs a wall-clock instant with a simulated time that neither simulation has
-    /// passed yet.
+    /// given the same `clock`. The `clock` argument pairs a wall-clock instant with a simulated time. Neither simulation may have
+    /// passed that time yet.
     pub fn join(&mut self, name: &str, other: OtherCluster, clock: (std::time::Instant, Instant)) {
         self.settings.cluster_id = cluster_id(name);
         (self.other, self.began) = (Some(other), clock);
@@ -568,7 +568,7 @@ impl Gate for Host {
         Pace {
             newcomers: waiting.map(|(name, _)| name.clone()).collect(),
             is_called: self.caller.is_calling(),
-            // A response that a fault has delayed must not arrive early, however short the delay is.
+            // If a fault delays a response, even briefly, the response must not arrive early.
             until: self.now().plus(if world.has_late_answers() { Duration::ZERO } else { AHEAD }),
         }
     }

@@ -93,7 +93,7 @@ impl ClientFolder {
             file => file.and_then(|file| file.take(PASSWORD_MAX + 3).read_to_end(&mut bytes)).map_err(failed(&path))?,
         };
         let password = bytes.trim_ascii_end();
-        // Client libraries escape other characters in different ways, both in configuration files and in SCRAM.
+        // Client libraries differ in how they escape other characters, both in configuration files and in SCRAM.
         let is_plain = |byte: &u8| byte.is_ascii_graphic() && !b"\"\\".contains(byte);
         if password.is_empty() || password.len() as u64 > PASSWORD_MAX || !password.iter().all(is_plain) {
             return Err(format!(

@@ -31,7 +31,7 @@ use vault::Vault;
 /// The broker configuration key that lists the enabled SASL mechanisms.
 pub const MECHANISMS_KEY: &str = "sasl.enabled.mechanisms";
 
-/// The security options for a served cluster's ports.
+/// The security options for the brokers' ports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Protection {
     /// The directory for the client files. An existing `USER.password` file sets that user's password.

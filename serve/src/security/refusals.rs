@@ -61,7 +61,7 @@ impl Refusals {
         self.counts.clone()
     }
 
-    /// Returns the faults that affected no client, because no request needed the revoked permission or no client authenticated
+    /// Returns the faults that affected no client. Either no request needed the revoked permission, or no client authenticated
     /// after the password change.
     #[must_use]
     pub fn untried(&self, scenario: Option<&Scenario>) -> Vec<FaultIndex> {

@@ -101,8 +101,8 @@ fn bytes_of(body: &impl Wire, at: Version) -> Vec<u8> {
     bytes
 }
 
-/// The result of a SASL exchange: either the server's final message or an error message. An error of `None` selects the default
-/// "invalid credentials" message.
+/// The result of a SASL exchange: either the server's final message or an error message. If the error is `None`, the client
+/// receives the default "invalid credentials" message.
 type Outcome = (String, Login, Result<String, Option<String>>);
 
 impl Sasl {

@@ -51,7 +51,7 @@ pub(crate) struct Authority {
     clocks: BTreeMap<BrokerId, Arc<BrokerClock>>,
     brokers: BTreeMap<BrokerId, (Dates, Arc<ServerConfig>)>,
     users: BTreeMap<String, Dates>,
-    /// Every user certificate issued so far, including replaced certificates, with its username.
+    /// All user certificates issued so far and their usernames, including certificates that have been replaced.
     issued: Vec<(CertificateDer<'static>, String)>,
 }
 

@@ -451,7 +451,7 @@ fn sync(asked: &Asked<'_>, generation_id: i32, group_instance_id: Option<String>
     asked.of_group::<sync_group::SyncGroupResponse>(&request)
 }
 
-/// Makes `bert` join a group with the consumer protocol, and returns the member epoch.
+/// Joins a group as the member `bert` using the consumer protocol, and returns the member epoch.
 fn consumer_member(asked: &Asked<'_>) -> i32 {
     let mut coordinator = asked.cluster.coordinator(0, &asked.own);
     let mut join = |member: &str, epoch: i32| {

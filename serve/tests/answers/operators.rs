@@ -35,7 +35,7 @@ fn own_configs(client: &mut Client) -> Vec<(String, String)> {
     own.map(|config| (config.name.clone(), config.value.clone().unwrap_or_default())).collect()
 }
 
-/// AlterConfigs is the only way for kafkajs and kafka-go to change a configuration.
+/// The kafkajs and kafka-go clients can change a configuration only through AlterConfigs.
 #[test]
 fn the_older_request_replaces_a_whole_configuration() {
     let cluster = Cluster::start();

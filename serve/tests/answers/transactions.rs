@@ -27,8 +27,8 @@ fn state(coordinator: &mut Client) -> String {
     described.transaction_states[0].transaction_state.clone()
 }
 
-/// Clients that predate KIP-890 add partitions to a transaction themselves. If the leader added them instead, a late batch would
-/// open a transaction that no client ends, and `read_committed` consumers would stall until the transaction timed out.
+/// Clients that predate KIP-890 add partitions to a transaction themselves. If the leader added the partitions instead, a late
+/// batch would open a hanging transaction. `read_committed` consumers would then stall until the transaction timed out.
 #[test]
 fn a_late_write_of_an_older_client_opens_no_transaction() {
     let cluster = Cluster::start();
@@ -205,7 +205,7 @@ fn a_list_of_transactions_is_filtered_by_state_producer_and_duration() {
             ListTransactionsRequest { producer_id_filters: vec![id, idle], state_filters: vec!["Empty".to_owned()], ..all.clone() },
             vec!["idle"],
         ),
-        // As in Kafka, a producer without an open transaction counts as having started one in 1970.
+        // As in Kafka, the transaction start time is the Unix epoch if the producer has no open transaction.
         (ListTransactionsRequest { duration_filter: 3_600_000, ..all.clone() }, vec!["idle"]),
     ];
     for (request, expected) in cases {

@@ -1,8 +1,8 @@
 //! The changes that an event makes to the state that all checks share.
 //!
-//! One event can cause several changes in sequence. For example, a new leader is recorded first, and then the records that are
-//! missing from its log are removed from the committed log. The shared state calls [`Check::follow`](super::list::Check::follow) on
-//! every check at each change, and each check ignores the changes that are irrelevant to it.
+//! One event can cause several changes in sequence. For example, a new leader is stored first. Any records that this leader lacks
+//! are then removed from the committed log. The shared state calls [`Check::follow`](super::list::Check::follow) on every check at
+//! each change. A check ignores the changes that are irrelevant to it.
 
 use super::KafkaFault;
 use super::clients::sends::{Disorder, Foreign, Stored};
@@ -18,7 +18,7 @@ use tribunal_model::ids::{LeaderEpoch, Offset, TopicId, TopicPartition};
 pub(super) enum ObservedChange<'a> {
     /// The process has resumed after a disk stall.
     DiskAnswered,
-    /// The disk returned bytes that differ from the bytes that were written. This fault explains any violation found at the same
+    /// A disk read returned corrupted data. This fault explains any violation found at the same
     /// instant.
     DiskLied {
         partition: TopicPartition,
@@ -71,8 +71,8 @@ pub(super) enum ObservedChange<'a> {
         partition: TopicPartition,
         epoch: LeaderEpoch,
     },
-    /// The process is the leader of the newest epoch, so its log is authoritative. The records that are missing from its log have
-    /// not been removed from the committed log yet.
+    /// The process is the leader of the newest epoch, so its log is authoritative. The committed log may still contain records that
+    /// this leader lacks.
     Leads {
         partition: TopicPartition,
     },
@@ -143,7 +143,7 @@ pub(super) enum ObservedChange<'a> {
     /// to converge.
     QuietTimeEnded {
         unsettled: Option<&'a Unsettled>,
-        /// The known bug that would also keep Apache Kafka from converging, if any.
+        /// A known bug, if any, that would prevent Apache Kafka from converging in the same situation.
         fault: Option<KafkaFault>,
     },
     /// A stable group received a new assignment although nothing had changed.

@@ -76,7 +76,7 @@ impl Checks {
         &self.state.counts
     }
 
-    /// Returns the number of acknowledged records that were lost in the first data loss. Later losses are not counted.
+    /// Returns the number of acknowledged records affected by the run's first data loss. Later losses are not counted.
     #[must_use]
     pub fn lost_records(&self) -> u64 {
         self.checks.any_ack_durable.0.lost

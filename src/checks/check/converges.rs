@@ -13,8 +13,8 @@
 //! * Every group with a live consumer is stable and remains stable until the next disruption.
 //!
 //! The check fails if a condition is false at the first event after a quiet period, or at the end of the run. The check also fails
-//! if a stable group receives a new assignment for no reason (see `group::rest`). The module `shared::quiet` decides when to
-//! evaluate the conditions and when to postpone the evaluation.
+//! if a stable group receives a new assignment without a valid reason (see `group::rest`). The module `shared::quiet` decides when
+//! to evaluate the conditions and when to postpone the evaluation.
 //!
 //! The guarantee does not apply if a fault other than a crash never ends, or if authentication or authorization failed. The check
 //! is not exercised if the run ends before a quiet period has passed.
@@ -30,7 +30,7 @@ use tribunal_model::event::{Fact, NetworkFact};
 pub(super) struct Converges {
     readers: Standstill,
     finding: Finding,
-    /// Whether an ACL, a password or a certificate caused a rejection. Such errors do not go away with time and may have terminated
+    /// Whether an ACL, a password or a certificate caused a rejection. Such errors are permanent and may have terminated
     /// a client.
     has_refusals: bool,
 }

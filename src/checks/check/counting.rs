@@ -165,7 +165,7 @@ impl Counts {
     }
 }
 
-/// Returns whether a commit was rejected because its sender was fenced, as opposed to its timing or content.
+/// Returns whether a commit was rejected because its sender was fenced, rather than because of the commit's timing or content.
 fn is_fencing(code: ErrorCode) -> bool {
     matches!(
         code,

@@ -11,7 +11,7 @@ macro_rules! counts {
         pub struct Counts { $($(#[doc = $doc])+ pub $name: u64),* }
 
         impl Counts {
-            /// The counter names, in a fixed order. Expectations use the same names with `-` instead of `_`.
+            /// The counter names, in a fixed order. Scenario expectations use the same names with `-` instead of `_`.
             pub const NAMES: &'static [&'static str] = &[$(stringify!($name)),*];
 
             /// Returns the name and value of every counter, in a fixed order.
@@ -66,7 +66,7 @@ counts! {
     rebalances,
     /// The number of records passed to producers.
     sends,
-    /// The number of records sent to the partition that received the most records.
+    /// The largest number of records sent to any one partition.
     busiest_partition_sends,
     /// The number of batches that producers retried.
     retries,
@@ -168,8 +168,8 @@ counts! {
     protocol_changes,
     /// The number of records that applications processed.
     processed,
-    /// The simulated time during which a partition that a group had started to consume had no owner with a valid position. The time
-    /// is summed over all partitions of all groups.
+    /// The simulated time during which a group's partition had no owner with a valid position. Only time after the group started
+    /// consuming the partition counts. The time is summed over all partitions of all groups.
     partition_idle_us,
     /// The partition idle time in classic groups with eager rebalancing.
     partition_idle_eager_us,
@@ -193,7 +193,7 @@ counts! {
     records_cleaned,
     /// The number of tombstones removed after their delete horizon.
     tombstones_cleaned,
-    /// The number of interrupted log cleaner segment swaps that brokers found at startup.
+    /// The number of times that a broker found an unfinished segment swap from the log cleaner at startup.
     swaps_recovered,
     /// The number of failed transactional calls, polls and admin requests.
     failed_calls,
@@ -205,6 +205,6 @@ counts! {
     transactions_aborted,
     /// The number of transactions that a coordinator aborted after `transaction.timeout.ms`.
     transactions_timed_out,
-    /// The number of times that a consumer learned that it had lost its group membership.
+    /// The number of times that a consumer detected the loss of its group membership.
     memberships_lost,
 }

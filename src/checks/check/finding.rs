@@ -42,7 +42,7 @@ impl Finding {
         self.judged += 1;
     }
 
-    /// Counts `count` cases that the check has evaluated.
+    /// Adds `count` to the number of cases that the check has evaluated.
     pub(super) fn judge_cases(&mut self, count: u64) {
         self.judged += count;
     }
@@ -61,7 +61,7 @@ impl Finding {
         self.violated.get_or_insert(violation);
     }
 
-    /// Records a violation that can be detected only at the end of the run.
+    /// Stores a violation that can be detected only at the end of the run.
     pub(super) fn violate_at_end(&mut self, kind: ViolationKind, place: Place, detail: String) {
         self.add_violation(Violation { kind, step: Step::NONE, by: None, place: Some(place), detail, earlier_step: None });
     }
@@ -80,7 +80,7 @@ impl Finding {
         self.judged += other.judged;
     }
 
-    /// Records a violation that the run's settings allow.
+    /// Stores a violation that the run's settings allow.
     pub(super) fn note_unpromised(&mut self, ctx: CheckContext<'_>, kind: ViolationKind, place: Place, detail: String) {
         self.add_unpromised(Violation::at(ctx.event, kind, Some(place), detail));
     }
@@ -89,7 +89,7 @@ impl Finding {
         self.unpromised.get_or_insert(violation);
     }
 
-    /// Records a violation, or a known Apache Kafka bug if `fault` is set.
+    /// Stores a violation, or a known Apache Kafka bug if `fault` is set.
     pub(super) fn violate_unless(
         &mut self,
         ctx: CheckContext<'_>,
@@ -116,7 +116,7 @@ impl Finding {
         promise
     }
 
-    /// Records that the property holds at the end of the run but that one more failure would violate it.
+    /// Marks the property as at risk, meaning that it holds at the end of the run but one more failure would violate it.
     pub(super) fn warn(&mut self, place: Place, detail: String) {
         self.risk.get_or_insert((place, detail));
     }
@@ -135,8 +135,9 @@ impl Finding {
 
     /// Returns the check's result.
     ///
-    /// If a property is violated but not guaranteed, the status is `not-promised` and the detail describes the violation, unless
-    /// the scenario's expectation names the check. A violated advisory check has the status `violated` but does not fail the run.
+    /// If a property is violated but not guaranteed, the status is `not-promised` and the detail describes the violation. This rule
+    /// does not apply if the scenario's expectation names the check. A violated advisory check has the status `violated` but does
+    /// not fail the run.
     pub(super) fn result(self, claim: &Claim, promise: ClaimPromise, end: &RunEnd<'_>) -> CheckResult {
         let named = end.promises.named.contains(claim.name);
         let decides = named || (promise.made && !claim.advisory);
@@ -199,7 +200,7 @@ impl Violation {
         Self { kind, step: event.step, by: Some((event.process, event.at)), place, detail, earlier_step: None }
     }
 
-    /// Records the earlier step that this violation contradicts.
+    /// Stores the earlier step that this violation contradicts.
     pub(super) fn after(self, earlier_step: Step) -> Self {
         Self { earlier_step: Some(earlier_step), ..self }
     }

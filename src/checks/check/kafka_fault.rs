@@ -23,8 +23,8 @@ pub enum KafkaFault {
     /// A leader remembers only a producer's last five batches. The producer resends earlier batches in a new epoch, so they are
     /// stored twice.
     StoredTwice,
-    /// A leader never responds to a request that writes markers for several transactions if the last of those transactions wrote to
-    /// a deleted topic.
+    /// A request writes markers for several transactions, the last of which wrote to a deleted topic. The leader never responds to
+    /// that request.
     UnansweredMarkers,
 }
 

@@ -75,7 +75,7 @@ pub(super) trait Check: Default {
     /// only a comparison. A call that is not inlined would also have to copy the `ObservedChange` argument.
     fn follow(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>, _change: ObservedChange<'_>) {}
 
-    /// Returns whether `observe` should be called for this event. Other events cost the check nothing.
+    /// Returns whether `observe` should be called for this event. Events that the check does not observe add no overhead.
     fn observes(_fact: &Fact) -> bool {
         false
     }

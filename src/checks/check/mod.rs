@@ -71,7 +71,7 @@ pub struct Claim {
     pub needs: &'static str,
     /// The message to show if a run has no case that exercises the check.
     pub unexercised: &'static str,
-    /// Whether the check is advisory. An advisory check shows the impact of a property that Kafka does not guarantee, and affects a
+    /// Whether the check is advisory. An advisory check covers a property that Kafka does not guarantee. Such a check affects a
     /// run's outcome only if the expectation names the check.
     pub advisory: bool,
 }
@@ -139,8 +139,8 @@ impl Place {
 /// Distinguishes the different ways in which one check can be violated, such as `no-partition-leader` and `incomplete-isr` for
 /// `converges`.
 ///
-/// A kind is a short identifier that contains no names or numbers from the run. Results files store it, so a kind must stay the same
-/// when its message is reworded. Kinds are unique only within a check.
+/// A kind is a short identifier that contains no names or numbers from the run. Kinds are stored in results files, so a kind must
+/// stay the same when its message is reworded. Kinds are unique only within a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ViolationKind(pub &'static str);
 
@@ -150,7 +150,7 @@ pub struct CheckResult {
     /// The check's name.
     pub name: &'static str,
     pub status: Status,
-    /// Whether a violation would fail the run (unless the expectation names it).
+    /// Whether a violation would fail the run (unless the scenario's expectation names the check).
     pub decides: bool,
     /// The step of the first violation.
     pub step: Option<Step>,
@@ -160,7 +160,7 @@ pub struct CheckResult {
     pub detail: String,
     /// The known Apache Kafka bug that the check encountered, if any. A known bug does not fail the run.
     pub known: Option<KafkaFault>,
-    /// The kind of the violation that `detail` describes, if there is one. For a custom check, the kind is the check's name.
+    /// The kind of violation that `detail` describes, if any. For a custom check, the kind is the check's name.
     pub kind: Option<ViolationKind>,
     /// An earlier step that the violation contradicts, such as the acknowledgment of a lost record.
     pub earlier_step: Option<Step>,

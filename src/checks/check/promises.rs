@@ -21,7 +21,7 @@ pub struct Promises {
     pub in_order: BTreeSet<ProcessId>,
     /// The idempotent producers, whose records are stored once and in order even when they are retried (KIP-98).
     pub idempotent: BTreeSet<ProcessId>,
-    /// The time after the last fault within which the cluster must converge.
+    /// The time that the cluster may take to converge after the last fault.
     pub heal_time: Duration,
     /// The simulated duration of the run.
     pub duration: Duration,
@@ -32,7 +32,7 @@ pub struct Promises {
     pub variants: Variants,
     /// Whether `min.insync.replicas` or more replicas of a partition may lose data on disk at the same time.
     pub copies_unbounded: bool,
-    /// Whether half of the voters or more may lose data on disk.
+    /// Whether at least half of the voters may lose data on disk.
     pub voters_unbounded: bool,
     /// The broker defaults for retention and compaction.
     pub topic_defaults: TopicConfig,
@@ -44,10 +44,10 @@ pub struct Promises {
     pub read_committed: BTreeSet<ProcessId>,
     /// The groups whose members write a result for every record within a transaction.
     pub exactly_once: BTreeSet<String>,
-    /// The checks that the expectation names. These checks always affect the verdict.
+    /// The checks that are named in the scenario's expectation. These checks always affect the verdict.
     pub named: BTreeSet<String>,
-    /// The standalone consumers that are expected to read continuously. Their applications process records quickly and send no
-    /// commands to the consumer.
+    /// The standalone consumers that are expected to read continuously. The applications that use these consumers process records
+    /// quickly and issue no consumer commands.
     pub steady_readers: BTreeSet<ProcessId>,
     /// The start time and topics of each client. Only the client summary uses this field, because a client that cannot start emits
     /// no events.

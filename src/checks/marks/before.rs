@@ -60,7 +60,7 @@ pub(super) struct Before {
     deciding: SortedMap<ProducerId, TransactionState>,
 }
 
-/// The period after a process starts during which the process counts as still starting up.
+/// How long a newly started process is considered to be starting up.
 const START: Duration = Duration::from_millis(300);
 
 impl Before {

@@ -1,4 +1,4 @@
-//! Coverage points, which are named, rarely occurring situations that a run can reach.
+//! Defines the coverage points. Each coverage point names a rare situation that a run can reach.
 //!
 //! When `explore` reports "0 failed", that result applies only to the situations that the runs actually reached. Coverage points
 //! show which situations were reached and which remain untested.

@@ -24,8 +24,9 @@ pub fn cause_of(event: &Event) -> Option<Step> {
     }
 }
 
-/// Returns an event that explains `event` better than its direct cause. A new leader is explained by its election, and an election
-/// is explained by the fencing of the old leader. A fenced broker is explained by the failure that blocked its heartbeats.
+/// Returns an event that explains `event` better than its direct cause. A leader change is explained by the election, and an
+/// election is explained by the fencing of the old leader. The fencing of a broker is explained by the failure that blocked its
+/// heartbeats.
 fn reason_of(events: &[Event], event: &Event) -> Option<Step> {
     if let Fact::Network(NetworkFact::MessageDelivered { sent, .. }) = &event.fact {
         return what_held(events, *sent, event.step);

@@ -11,7 +11,7 @@ use tribunal_model::ids::Step;
 /// The minimum number of events between two checkpoints.
 const CHECKPOINT_EVENTS: usize = 1_000;
 
-/// The maximum number of checkpoints. A longer run spaces its checkpoints further apart.
+/// The maximum number of checkpoints. In a longer run, the checkpoints are further apart.
 const CHECKPOINTS: usize = 256;
 
 /// Periodic checkpoints of the [`View`] over a run.

@@ -44,7 +44,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         match consumer.commit_consumer_state(CommitMode::Sync) {
             Ok(()) => since_commit = 0,
             Err(error) if is_careless => return Err(error.into()),
-            // The group is rebalancing. Commits succeed again after a few polls, or another member resumes from the last commit.
+            // The group is rebalancing. Either commits will succeed again after a few polls, or another member will resume from the
+            // last commit.
             Err(error) => eprintln!("commit failed: {error}"),
         }
     }

@@ -1,4 +1,4 @@
-//! A solution to the exercise. Read it after your own solution passes.
+//! A solution to the exercise. Read this solution after your own passes the test.
 
 use rdkafka::Message;
 use rdkafka::config::ClientConfig;

@@ -1,5 +1,5 @@
-//! Tracks the records that external applications send, identified by their content. The history stores how often, in which order
-//! and over which connections each record was sent.
+//! Tracks the records that external applications send, identified by their content. The history stores each record's send count,
+//! its position in the send order, and the connections that carried it.
 //!
 //! A retry arrives as a new request. The Java client and librdkafka keep the record's timestamp on a retry, but kafkajs, kafka-go
 //! and sarama assign a new timestamp. After a failed attempt, identical content from the same client therefore counts as a retry of
@@ -35,9 +35,9 @@ pub(super) struct SendHistory {
 pub(super) struct SentContent {
     pub(super) record: Arc<SentRecord>,
     arrivals: Vec<Arrival>,
-    /// The number of sends, assuming that an attempt with a new timestamp can be a retry.
+    /// The number of sends, assuming that a retry can have a new timestamp.
     times: usize,
-    /// The number of sends, assuming that an attempt with a new timestamp is never a retry.
+    /// The number of sends, assuming that a retry always keeps its timestamp.
     times_by_timestamp: usize,
     is_sent_on_purpose: bool,
 }
@@ -67,7 +67,7 @@ pub(super) struct Attempt {
     pub(super) is_first: bool,
     /// Whether the send has already been counted as slow.
     pub(super) is_slow: bool,
-    /// For an external application, the sender, the record's timestamp and the index of the record's arrival.
+    /// The sender, timestamp and arrival index of a record from an external application.
     of: Option<(Sender, Timestamp, usize)>,
 }
 
@@ -79,7 +79,8 @@ impl Attempt {
 }
 
 impl SendHistory {
-    /// Records an application's first attempt or retry of a send. See [`QueueTimes::send`] for the meaning of `leaderless`.
+    /// Tracks an application's attempt to send a record, whether it is the first attempt or a retry. See [`QueueTimes::send`] for
+    /// the meaning of `leaderless`.
     pub(super) fn begin(
         &mut self,
         (by, at): (ProcessId, Instant),
@@ -125,7 +126,7 @@ impl SendHistory {
         }
     }
 
-    /// Records that an attempt was rejected or will never receive a response.
+    /// Notes that an attempt was rejected or will never receive a response.
     pub(super) fn give_up(&mut self, attempt: Attempt) {
         if let Some((sender, ..)) = attempt.of {
             self.given_up.entry(sender).or_default().push(attempt);
@@ -144,8 +145,8 @@ impl SendHistory {
         connection
     }
 
-    /// Returns the number of records that are stored after a record that the same producer sent later. `stored` yields the digests
-    /// of the partition's records in offset order.
+    /// Returns the number of reordered records. A reordered record is stored after a later send from the same producer. `stored`
+    /// yields the digests of the partition's records in offset order.
     pub(super) fn disorder(&self, partition: TopicPartition, stored: impl Iterator<Item = Digest>) -> u64 {
         let mut latest: BTreeMap<ConnectionNumber, u64> = BTreeMap::new();
         let mut waiting: BTreeMap<Digest, Vec<(u64, ConnectionNumber)>> = BTreeMap::new();
@@ -267,8 +268,8 @@ mod tests {
 
     #[test]
     fn what_an_application_sends_on_purpose_again_is_there_as_often() {
-        // In the first case, the application sends the same content twice within a millisecond. In the second case, the application
-        // sends periodically and one send fails, so the next send may or may not be a retry.
+        // In the first case, the application sends the same content twice within a millisecond. In the second case, one of the
+        // application's periodic sends fails, so the next send may or may not be a retry.
         assert_eq!(times(&sent(&[(1, 10, 1, true), (1, 10, 1, true)]), 1), Some(2));
         assert_eq!(times(&sent(&[(1, 10, 1, true), (1, 20, 1, false), (1, 30, 1, true), (1, 40, 1, true)]), 1), Some(4));
         // An identical timestamp identifies the retry.

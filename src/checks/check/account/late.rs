@@ -20,7 +20,7 @@ pub(super) struct LateRecords {
 pub(super) struct LateWrites {
     /// The times at which clients closed their connections.
     closed: BTreeMap<ConnectionNumber, Instant>,
-    /// The step, client and delay of the most recent request that arrived on a closed connection.
+    /// The most recent request that arrived on a closed connection, given as its step, client and delay.
     arrived: Option<(Step, ProcessId, Duration)>,
     producers: BTreeMap<ProcessId, LateRecords>,
 }

@@ -48,7 +48,7 @@ impl Leaders {
     fn look_at(&mut self, at: Instant, ledger: Option<&PartitionLedger>) {
         let Some(ledger) = ledger.filter(|ledger| ledger.is_data()) else { return };
         // Only a broker that is acting as leader counts. Clients can neither write nor read until the elected broker has taken on
-        // that role.
+        // the leader role.
         let has_leader = ledger.newest_leader.is_some() || ledger.is_deleted;
         let leadership = self.0.entry(ledger.partition).or_default();
         match leadership.missing_since {

@@ -1,8 +1,8 @@
 //! Tracks which acknowledged records were lost and why.
 //!
-//! A record is lost if the partition's newest leader does not have the record, even though the leader's log start offset has not
-//! passed it. If the partition has no leader at the end of the run, a record is lost if no replica has it. A lost record is
-//! recovered if a previous leader that has the record takes over again.
+//! A record is lost if it is missing from the newest leader's log and is not below that log's start offset. If the partition has no
+//! leader at the end of the run, a record is lost if no replica has it. A lost record is recovered if a previous leader that has
+//! the record takes over again.
 //!
 //! Invariant: the records of each partition are sorted by offset.
 
@@ -84,7 +84,7 @@ struct AcknowledgedRecord {
     lost: Option<Cause>,
 }
 
-/// A removal of all records at or after offset `to` from a log.
+/// A truncation that removed all records from offset `to` onward.
 #[derive(Clone, Debug)]
 struct Shrink {
     to: Offset,
@@ -137,7 +137,7 @@ impl Losses {
         self.before.clear();
     }
 
-    /// Records which logs became shorter during an event, and why.
+    /// Notes which logs became shorter during an event, and why.
     pub(super) fn note_shrinks(&mut self, event: &Event, ledger: &Ledger) {
         for before in &self.before {
             let Some(partition) = ledger.partition(before.partition) else { continue };
@@ -166,7 +166,7 @@ impl Losses {
         }
     }
 
-    /// Records an acknowledgment and checks that the current leader has the record.
+    /// Stores an acknowledgment and checks that the current leader has the record.
     pub(super) fn acknowledge(
         &mut self,
         (producer, by, at): (ProcessId, Option<BrokerId>, Instant),
@@ -197,8 +197,8 @@ impl Losses {
         records.all.insert(index, record);
     }
 
-    /// Reevaluates a partition's records when a new leader takes over. Records that the leader lacks are marked as lost, and the
-    /// rest are marked as present.
+    /// Reevaluates a partition's records when a new leader takes over. A record is marked as present if the leader has it, and as
+    /// lost otherwise.
     pub(super) fn judge(&mut self, event: &Event, ledger: Option<&PartitionLedger>) {
         let Some(ledger) = ledger.filter(|ledger| ledger.newest_leader.is_some_and(|(leader, _)| leader == event.process)) else {
             return;
@@ -252,8 +252,8 @@ impl Losses {
         }
     }
 
-    /// Returns the number of acknowledged records from offset `from` (inclusive) to offset `to` (exclusive) that are not lost and
-    /// for which the predicate `counts` returns true.
+    /// Counts the acknowledged records in the offset range `from..to` that are not lost. Only records that satisfy the predicate
+    /// `counts` are included.
     pub(super) fn count(&self, partition: TopicPartition, from: Offset, to: Offset, counts: impl Fn(Offset) -> bool) -> u64 {
         let Some(records) = self.partitions.get(&partition) else { return 0 };
         let first = records.all.partition_point(|record| record.offset < from);
@@ -268,7 +268,7 @@ impl Losses {
         records.filter(|record| record.acks != Acks::None).count() as u64
     }
 
-    /// Returns the acknowledged records that are currently lost, by partition, with the causes.
+    /// Returns the acknowledged records that are currently lost, grouped by partition, and the causes of their loss.
     pub(in crate::check) fn by_partition(&self, ledger: &Ledger, names: &Names) -> BTreeMap<String, Missing> {
         let mut partitions = BTreeMap::<TopicPartition, Occasions>::new();
         for lost in self.report(ledger).iter().filter(|lost| lost.acks != Acks::None) {

@@ -1,8 +1,9 @@
 //! The client summary, which reports lost records, rejected sends, unread records, and periods without writes, reads or a leader.
-//! The checks report which guarantees held, whereas the summary reports the impact on clients whether or not a guarantee applied.
+//! The checks report which guarantees held. The summary reports the impact on clients, whether or not a guarantee applied.
 //!
 //! The summary is computed by folding over events and shares the checks' [`Ledger`], so it works on both live runs and saved
-//! traces. Only commands that display the summary enable it ([`super::Checks::keep_account`]), so it does not slow down `explore`.
+//! traces. The summary is enabled only by commands that display it ([`super::Checks::keep_account`]), so it does not slow down
+//! `explore`.
 //!
 //! Invariant: the cost of an event depends only on the records in that event. A whole partition is examined only when a server
 //! terminates or a leader takes over, and only from the first offset at which the leader's log diverges.
@@ -40,7 +41,7 @@ use tribunal_model::ids::ProcessId;
 use tribunal_model::time::{Duration, Instant};
 use writes::Writers;
 
-/// The grace period at the end of a run. Records that are younger than this may still be in flight and do not count as missing.
+/// The grace period at the end of a run. Any records from this period may still be in flight and do not count as missing.
 const ON_ITS_WAY: Duration = Duration(5_000_000);
 
 /// A span of simulated time.
@@ -50,7 +51,7 @@ pub struct Span {
     pub length: Duration,
 }
 
-/// A number of records that were lost for the same reason.
+/// A count of records that were lost for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Missing {
     pub records: u64,
@@ -84,7 +85,7 @@ pub struct ProducerAccount {
     /// The partition that `partition_without_writes` refers to, such as `orders-0`. The name is empty if no partition had such a
     /// period.
     pub longest_partition: String,
-    /// The time from when the producer had its first record until it knew which partition to send the record to.
+    /// The time that the producer needed to determine the partition for its first record.
     pub without_sends: Span,
     /// The number of records that the producer sent.
     pub sends: u64,
@@ -92,7 +93,8 @@ pub struct ProducerAccount {
     pub slow_sends: u64,
     /// The duration of the slowest send.
     pub longest_send: Span,
-    /// The partition, its leader and the number of sends, for each destination where sends failed or had an unknown outcome.
+    /// The destinations of sends that failed or had an unknown outcome. Each entry holds the partition, its leader and the number
+    /// of sends.
     pub failed_at: Vec<(String, String, u64)>,
 }
 
@@ -108,7 +110,7 @@ pub struct ReaderAccount {
     pub unread: u64,
     /// The number of records that were read again although the application did not seek back to them.
     pub read_again: u64,
-    /// The number of records that were read and later lost.
+    /// The number of records that were lost after being consumed.
     pub read_and_lost: u64,
     /// The number of records whose offsets were committed although the records were never processed.
     pub never_processed: u64,
@@ -132,7 +134,7 @@ pub struct TopicAccount {
     pub partition: String,
 }
 
-/// The number of a producer's transactions with each outcome.
+/// A producer's transaction counts, by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TransactionCounts {
     pub committed: u64,

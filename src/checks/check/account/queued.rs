@@ -3,10 +3,10 @@
 //! While a partition has no leader, a producer buffers its records, and the simulator sees no events for them. However, the Java
 //! client and librdkafka timestamp each record when the application calls `send`, so the timestamp reveals the wait.
 //!
-//! Invariant: if the evidence is ambiguous, a record counts as not having waited, because applications may set their own
+//! Invariant: if the evidence is ambiguous, the wait is assumed to be zero, because applications may set their own
 //! timestamps. A timestamp is trusted only if the delay matches a period in which the partition had no leader, or if the producer's
-//! earlier records all arrived within a second of their timestamps. A producer's timestamps are never trusted if the producer has
-//! reused the timestamp of a record in another topic, as Kafka Streams does for its output records.
+//! earlier records all arrived within a second of their timestamps. A producer's timestamps are never trusted once it has reused a
+//! timestamp from another topic. Kafka Streams does this for its output records.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use tribunal_model::time::{Duration, Instant, Timestamp};
 /// The number of records needed to determine how a producer assigns timestamps.
 const KNOWN_FROM: u32 = 3;
 
-/// The time that a producer may take to discover a new leader after an election. This time depends on the producer's retry backoff
+/// The time that a producer may take to discover a new leader after an election. This delay depends on the producer's retry backoff
 /// rather than on `metadata.max.age.ms`.
 const SEARCH: Duration = Duration(2_000_000);
 

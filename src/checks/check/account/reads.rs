@@ -43,7 +43,7 @@ struct ReaderProgress {
     /// group is not.
     members: BTreeSet<ProcessId>,
     topics: BTreeSet<String>,
-    /// The time at which the group or consumer first wanted to read.
+    /// The time at which the group or consumer first subscribed or was due to start reading.
     subscribed_at: Option<Instant>,
     partitions: BTreeMap<TopicPartition, ReadProgress>,
     read_again: u64,
@@ -351,7 +351,7 @@ impl ReaderProgress {
             self.read_again += poll.records.iter().filter(is_known).count() as u64;
         }
         // The consumer's position can be ahead of the highest offset read only after a log truncation. Without KIP-320, the
-        // consumer continues from its position and misses any records that have since been written below that position.
+        // consumer continues from its old position and misses the new records below that position.
         if from > progress.frontier {
             progress.gaps.push(Gap { from: progress.frontier, to: from, why: PositionReason::Truncation });
         }
@@ -368,8 +368,7 @@ impl ReaderProgress {
         for (partition, progress) in self.partitions.iter().filter(|(_, progress)| !progress.gaps.is_empty()) {
             let Some(ledger) = ledger.partition(*partition).filter(|ledger| !ledger.is_deleted) else { continue };
             for gap in &progress.gaps {
-                // A record that compaction removed has been superseded by a newer record with the same key, so consumers do not
-                // need to read it.
+                // Consumers do not need to read a record that compaction removed, because a newer record has the same key.
                 let records = losses.count(*partition, gap.from, gap.to, |offset| !ledger.cleaned.contains(offset));
                 let why = match gap.why {
                     PositionReason::Reset => "the position was out of range, so auto.offset.reset applied",
@@ -387,7 +386,7 @@ impl ReaderProgress {
 }
 
 impl Gap {
-    /// Returns the parts of the gap that lie outside the range from `from` (inclusive) to `to` (exclusive).
+    /// Returns the parts of the gap that lie outside the range `from..to`.
     fn without(self, from: Offset, to: Offset) -> impl Iterator<Item = Self> {
         let before = Self { to: self.to.min(from), ..self };
         let after = Self { from: self.from.max(to), ..self };

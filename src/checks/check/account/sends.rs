@@ -1,4 +1,4 @@
-//! Tracks how long each send took from its first attempt to its final response, and at which leaders sends failed.
+//! Tracks how long each send took from its first attempt to its final response. Also counts the failed sends for each leader.
 //!
 //! A simulated producer reports each send once, regardless of how often it retries. For an external application, every attempt is
 //! visible, and [`SendHistory`] determines which attempts belong to the same send.
@@ -29,8 +29,8 @@ pub(super) struct SendTimes {
     /// The number of sends that took [`NOTICED`] or longer.
     pub(super) slow: u64,
     pub(super) longest: Span,
-    /// The number of unsuccessful sends, grouped by partition, leader and error. The leader is the broker that led the partition
-    /// when the send failed.
+    /// The number of unsuccessful sends, grouped by partition, leader and error. A failure is attributed to the partition's leader
+    /// at the time of the failure.
     pub(super) failed: BTreeMap<(TopicPartition, Option<ProcessId>), BTreeMap<ErrorCode, u64>>,
 }
 
@@ -80,7 +80,7 @@ impl Sends {
         }
     }
 
-    /// Records the end of an attempt. A retry of the same send is still timed from the start of the first attempt.
+    /// Marks the end of an attempt. A retry of the same send is still timed from the start of the first attempt.
     fn end(&mut self, by: ProcessId, mut attempt: Attempt, at: Instant) -> Attempt {
         let times = self.times.entry(by).or_default();
         keep_longest(&mut times.longest, attempt.since, at);

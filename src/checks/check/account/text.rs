@@ -15,7 +15,7 @@ pub(super) const NOTICED: Duration = Duration(1_000_000);
 const PLACES_MAX: usize = 3;
 
 impl Account {
-    /// The maximum number of lines in the summary. If there are more, the last line reports how many were omitted.
+    /// The maximum number of lines in the summary. If the summary is longer, its last line reports how many lines were omitted.
     pub const LINES_MAX: usize = 16;
 
     /// Returns one line for each finding, grouped by client or topic. The result is empty if there are no findings.
@@ -134,7 +134,7 @@ impl ProducerAccount {
         }
         lines.extend(wait("nothing sent", self.without_sends));
         let all = wait("no write acknowledged", self.without_writes);
-        // Name a single partition only if its wait was much longer than the wait of the producer as a whole.
+        // Name a partition only if its wait was much longer than the producer's overall wait.
         let is_much_longer = self.partition_without_writes.length > self.without_writes.length.plus(NOTICED);
         let one = wait("no write acknowledged", self.partition_without_writes).filter(|_| is_much_longer);
         lines.extend(all);

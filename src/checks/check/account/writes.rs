@@ -79,8 +79,8 @@ impl Writers {
                 *writer.failed.entry(*code).or_default() += 1;
                 writer.each(live(*partition), |lane| lane.give_up(event.at));
             }
-            // The record was never queued (`max.block.ms`), so no response is pending. The producer was still blocked during that
-            // time.
+            // The record was never queued (`max.block.ms`), so no response is pending. However, the producer was blocked while it
+            // waited.
             ClientFact::SendRefused { code, .. } => {
                 let writer = self.writers.entry(event.process).or_default();
                 *writer.failed.entry(*code).or_default() += 1;
@@ -211,7 +211,7 @@ impl SendCounts {
         self.waits_since = (self.open > 0).then_some(at);
     }
 
-    /// Records an unsuccessful send. The period without acknowledgments continues until a later send succeeds.
+    /// Handles an unsuccessful send. The period without acknowledgments continues until a later send succeeds.
     fn give_up(&mut self, at: Instant) {
         self.open = self.open.saturating_sub(1);
         self.given_up_at = at;

@@ -1,8 +1,8 @@
 //! `healthy`: clients see no errors or long delays before the first fault.
 //!
 //! Kafka does not guarantee this property, because a configuration can demand the impossible, such as sending an oversized record
-//! or producing without brokers. The check is therefore advisory. It affects the verdict only if the scenario's expectation names
-//! it, as `scenarios/chaos/calm.toml` does.
+//! or producing without brokers. The check is therefore advisory. This check affects the verdict only if the scenario's expectation
+//! names it, as `scenarios/chaos/calm.toml` does.
 //!
 //! The check fails if a client reports one of these problems before the first fault:
 //!
@@ -23,8 +23,8 @@ use tribunal_model::event::{ClientFact, Fact, FaultFact, GroupId, PollFacts, Pos
 use tribunal_model::ids::{Offset, ProcessId, SendId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 
-/// The longest acceptable wait for an acknowledgment. The value was not measured on Apache Kafka. It was chosen to be far below the
-/// 55 s that a stalled transaction takes to time out.
+/// The longest acceptable wait for an acknowledgment. The value was not measured on Apache Kafka. The limit was chosen to be far
+/// below the 55 s that a stalled transaction takes to time out.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Default)]
@@ -37,7 +37,7 @@ pub(in crate::check) struct Healthy {
     aborting: SortedSet<ProcessId>,
     /// The group of each subscribed consumer.
     groups: SortedMap<ProcessId, GroupId>,
-    /// The groups that commit offsets. In any other group, each new member may start from the beginning.
+    /// The groups that commit offsets. In a group that does not commit, each new member may start from the beginning.
     committing: SortedSet<GroupId>,
     /// The highest position that each group has reached in each partition.
     read: SortedMap<(GroupId, TopicPartition), Offset>,

@@ -1,12 +1,12 @@
-//! `latest-offset`: the end offset that a consumer receives is never below an end offset or position that a consumer saw earlier.
+//! `latest-offset`: a consumer never receives an end offset that is lower than any consumer's earlier end offset or position.
 //!
 //! A new leader does not initially know the previous leader's high watermark. The new leader must respond with OFFSET_NOT_AVAILABLE
 //! (KIP-207) instead of a stale end offset, which would make the consumer treat old records as new.
 //!
-//! The check fails at a `PositionSet` event that seeks to the end if the new position is below an offset that any consumer had
-//! received or reached before the request was sent. Responses from a former leader are ignored, because that broker does not know
-//! yet that it was replaced. Consumers with `read_committed` receive the last stable offset, so they are compared only with each
-//! other.
+//! The check fails at a `PositionSet` event that seeks to the end and gets a stale offset. An offset is stale if any consumer had
+//! received or reached a higher offset before the request was sent. Responses from a former leader are ignored, because that broker
+//! does not know yet that it was replaced. Consumers with `read_committed` receive the last stable offset, so they are compared
+//! only with each other.
 //!
 //! The guarantee does not apply if committed records may be lost. The check is not exercised if no partition's end offset was
 //! requested twice.
@@ -62,7 +62,7 @@ impl LatestOffset {
         self.note(ctx, partition, end);
     }
 
-    /// Records that a consumer has learned that the partition's end offset is at least `end`.
+    /// Notes that a consumer has seen an end offset of at least `end` for the partition.
     fn note(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, end: Offset) {
         let key = (partition, self.read_committed.contains(&ctx.event.process));
         let known = self.known_ends.entry(key).or_insert((end, ctx.event.step));

@@ -1,8 +1,8 @@
 //! `no-duplicates`: a record is stored only once, unless it was retried without idempotence.
 //!
 //! The committed log must not contain a record more often than the application sent it. The guarantee covers records from
-//! idempotent producers (KIP-98) and records that neither the producer nor the network resent. If an application sends the same key
-//! and value several times, each send is counted.
+//! idempotent producers (KIP-98) and records that were never resent by the producer or the network. If an application sends the
+//! same key and value several times, each send is counted.
 //!
 //! The following duplicates are reported as `not-promised` and never fail a run:
 //!

@@ -3,10 +3,10 @@
 //! A consumer must read every committed record of a partition, starting at its position. A seek, a rebalance or a committed offset
 //! sets a new starting point. When `auto.offset.reset` moves the position forward, the consumer may skip only deleted records.
 //!
-//! The check fails at a `PollReturned` or `PositionSet` event that skips a readable record. The check also fails if the log was
-//! truncated below a consumer's position and has grown again, and the consumer continues from its old position. Such a consumer
-//! never reads the records that replaced the truncated ones (KIP-320). Records whose leader epoch shows that they were fetched
-//! before the truncation do not trigger this failure.
+//! The check fails at a `PollReturned` or `PositionSet` event that skips a readable record. The check also fails if a consumer
+//! continues from its old position after the log was truncated below that position and grew again. Such a consumer never reads the
+//! records that replaced the truncated ones (KIP-320). This failure does not apply to records that were fetched before the
+//! truncation, as shown by their leader epoch.
 //!
 //! Records that were removed by retention, by compaction or by an advance of the log start offset do not count as skipped.
 //!
@@ -95,7 +95,7 @@ impl NoPollSkip {
         }
     }
 
-    /// Records that the leader of `epoch` truncated the partition's committed log at `from`.
+    /// Notes that the leader of `epoch` truncated the partition's committed log at `from`.
     fn diverge(&mut self, partition: TopicPartition, from: Offset, epoch: LeaderEpoch) {
         let readers = self.readers.iter_mut().filter(|((_, of), reader)| *of == partition && reader.next > from);
         for (_, reader) in readers {

@@ -1,15 +1,15 @@
-//! `offset-order`: a producer's records are stored in a partition in the order in which they were sent.
+//! `offset-order`: a partition stores each producer's records in the order in which they were sent.
 //!
 //! The guarantee always applies to idempotent producers (KIP-98) and to producers with only one request in flight. For other
 //! producers, the guarantee applies until the producer or the network resends a request, because a retried batch may be stored
 //! after the next batch. Records that were queued for a deleted topic and then went to the recreated topic are exempt.
 //!
 //! The check fails at a `SendAcknowledged` event whose offset is out of order relative to another send from the same producer to
-//! the same partition, provided that some replica's log contains both records in that order. This condition is needed because the
-//! offset of a lost record may be reused, and `any-ack-durable` reports such losses. Sends without a known offset are not compared.
+//! the same partition. Some replica's log must also contain both records in that order. Both records must be present because the
+//! offset of a lost record may be reused. `any-ack-durable` reports lost records. Sends without a known offset are not compared.
 //!
-//! The guarantee does not apply if every producer with two acknowledged sends had retries. The check is not exercised if there were
-//! no two sends to compare.
+//! The guarantee does not apply if every producer with two acknowledged sends had retries. The check is not exercised if no pair of
+//! sends could be compared.
 
 use crate::check::change::ObservedChange;
 use crate::check::clients::sends::{Disorder, stands};

@@ -4,8 +4,8 @@
 //! producer considers it stored. A repeated sequence number would mean a duplicate.
 //!
 //! The check fails at a `RecordsAppended` event whose first sequence number does not follow the last sequence number of that
-//! producer and epoch. A new producer or a new epoch must start at 0. If batches were deleted, were abandoned by the producer or
-//! may have been lost, a producer with no batch in the log may continue with its next sequence number.
+//! producer and epoch. A new producer or a new epoch must start at 0. A producer with no batch in the log may continue with its
+//! next sequence number if earlier batches were deleted, abandoned or possibly lost.
 //!
 //! The check is not exercised if no leader has two batches from the same idempotent producer.
 
@@ -42,7 +42,7 @@ pub(in crate::check) struct ProducerSequences {
 }
 
 impl ProducerSequences {
-    /// Records a batch from a non-idempotent producer. Only the log end offset is updated, and only if the log is already tracked.
+    /// Tracks a batch from a non-idempotent producer. Only the log end offset is updated, and only if the log is already tracked.
     fn note_other(&mut self, process: ProcessId, partition: TopicPartition, batch: &BatchFacts) {
         if let Some(copy) = self.copies.get_mut(&(process, partition)) {
             copy.end = batch.last.next();

@@ -1,4 +1,4 @@
-//! Tracks the order and outcome of the sends, separately for each pair of a producer and a partition.
+//! Tracks the order and outcome of each producer's sends to each partition.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -15,17 +15,15 @@ pub(in crate::check) struct ClientSends {
     by_partition: SortedMap<TopicPartition, u64>,
     /// The number of times that each record was sent and stored.
     digests: Digests,
-    /// The non-idempotent producers that retried a send or whose requests the network duplicated.
+    /// The non-idempotent producers that retried a send or had a request duplicated by the network.
     pub(in crate::check) repeaters: SortedSet<ProcessId>,
     /// The sends that were queued for a deleted topic and then went to the recreated topic.
     moved: SortedSet<(ProcessId, SendId)>,
-    /// The producer and partition of each send that the producer abandoned without knowing whether the record was stored.
+    /// The producer and partition of each send that was abandoned with an unknown outcome.
     gave_up: SortedSet<(ProcessId, TopicPartition)>,
-    /// The producer and partition of each batch that an idempotent producer retried after the leader had rejected it as out of
-    /// order.
+    /// The producer and partition of each idempotent batch that was rejected as out of order and then retried.
     out_of_order: SortedSet<(ProcessId, TopicPartition)>,
-    /// The producers that abandoned an out-of-order batch and resend all pending batches in a new epoch, each with the affected
-    /// partition.
+    /// The producer and partition of each abandoned out-of-order batch. Such a producer resends all pending batches in a new epoch.
     restarted: SortedSet<(ProcessId, TopicPartition)>,
     open: u64,
 }
@@ -65,7 +63,7 @@ pub(in crate::check) fn stands(ledger: &PartitionLedger, copy: &LogCopy, acked: 
 #[derive(Clone, Copy, Debug)]
 pub(in crate::check) struct Foreign {
     pub(in crate::check) offset: Offset,
-    /// The number of times that the record was sent and the number of offsets at which it was read, or `None` if it was never sent.
+    /// The record's send count and the number of offsets at which it was read. The value is `None` if the record was never sent.
     pub(in crate::check) sent_and_read: Option<(u32, u32)>,
 }
 
@@ -93,7 +91,7 @@ pub(in crate::check) struct Stored {
 }
 
 impl ClientSends {
-    /// Records a new send, or a send that moved to a recreated topic. Returns the number of sends to the partition.
+    /// Tracks a new send, or a send that moved to a recreated topic. Returns the number of sends to the partition.
     pub(in crate::check) fn invoke(&mut self, producer: ProcessId, partition: TopicPartition, send: SendId, digest: Digest) -> u64 {
         let lane = self.lanes.entry((producer, partition)).or_default();
         // A record that was queued for a deleted topic can reach the recreated topic after records that were sent later.
@@ -119,8 +117,8 @@ impl ClientSends {
         self.invoke(producer, to, send, digest);
     }
 
-    /// Returns whether either send was queued for a deleted topic. The leader in the recreated topic has no state for the producer
-    /// and accepts its batches in any initial order.
+    /// Returns whether either send was queued for a deleted topic. The recreated topic's leader has no state for the producer, so
+    /// it can accept the first batches out of order.
     pub(in crate::check) fn has_moved(&self, producer: ProcessId, sends: Disorder) -> bool {
         [sends.first, sends.second].iter().any(|acked| self.moved.contains(&(producer, acked.send)))
     }
@@ -134,7 +132,7 @@ impl ClientSends {
     }
 
     /// Adds an acknowledged send and compares its offset with those of the previous and the next acknowledged send. Returns the
-    /// number of comparisons, or an error if one of those sends is out of order and its record is still in a replica's log.
+    /// number of comparisons. Returns an error if an adjacent send is out of order and its record is still in a replica's log.
     pub(in crate::check) fn acknowledge(
         &mut self,
         producer: ProcessId,
@@ -185,8 +183,8 @@ impl ClientSends {
             // Without sequence numbers (KIP-98), a broker cannot recognize a retried batch. At-least-once delivery allows the
             // duplicate.
             let is_too_often = tally.stored > tally.sent;
-            // A replica that restarted its log at the leader's log start offset, or that restarted after compaction, has no state
-            // for the removed batches. If that replica becomes the leader, it cannot recognize a retry of those batches.
+            // A replica has no state for removed batches if it reset its log to the leader's log start offset or restarted after
+            // compaction. If that replica becomes the leader, it cannot recognize a retry of those batches.
             let is_forgotten = is_too_often && !tally.is_repeated && !ledger.has_before(offset, entry.digest);
             tally.is_repeated |= is_forgotten;
             let (is_repeated, copy) = (tally.is_repeated, ExtraCopy { offset, sent: tally.sent, stored: tally.stored });
@@ -225,14 +223,14 @@ impl ClientSends {
         }
     }
 
-    /// Records that a producer retried a batch. `first` is the first send in the batch, and `records` is the number of records in
+    /// Notes that a producer retried a batch. `first` is the first send in the batch, and `records` is the number of records in
     /// it.
     pub(in crate::check) fn repeat_batch(&mut self, producer: ProcessId, partition: TopicPartition, first: SendId, records: u32) {
         self.repeaters.insert(producer);
         self.mark_repeated(producer, partition, first, records);
     }
 
-    /// Records that a producer abandoned a record without knowing whether it was stored.
+    /// Notes that a producer abandoned a record without knowing whether it was stored.
     pub(in crate::check) fn give_up(&mut self, producer: ProcessId, partition: TopicPartition) {
         let lane = (producer, partition);
         self.gave_up.insert(lane);
@@ -242,8 +240,8 @@ impl ClientSends {
         }
     }
 
-    /// Records that an idempotent producer retried an out-of-order batch. If the producer abandoned an earlier batch, the retry
-    /// uses a new epoch (KIP-360), so the broker cannot recognize a delayed earlier attempt as the same batch.
+    /// Notes that an idempotent producer retried an out-of-order batch. If the producer abandoned an earlier batch, the retry
+    /// uses a new epoch (KIP-360). The broker then cannot recognize a delayed earlier attempt as the same batch.
     pub(in crate::check) fn repeat_out_of_order(
         &mut self,
         producer: ProcessId,
@@ -265,7 +263,7 @@ impl ClientSends {
         }
     }
 
-    /// Records that the network duplicated a request from this producer. The request may have contained any pending send.
+    /// Notes that the network duplicated a request from this producer. The request may have contained any pending send.
     pub(in crate::check) fn repeat_open(&mut self, producer: ProcessId) {
         self.repeaters.insert(producer);
         for ((of, partition), lane) in &self.lanes {

@@ -1,13 +1,13 @@
 //! `ack-on-min-isr`: a record acknowledged with acks=all is stored on at least `min.insync.replicas` replicas.
 //!
 //! When a leader acknowledges an acks=all request, at least `min.insync.replicas` members of its ISR must have the record. If the
-//! partition has fewer replicas than that, or had fewer when the leader last received metadata, all replicas must have the record.
-//! A producer must never report an acknowledgment without such a response from the leader.
+//! replication factor is lower than `min.insync.replicas`, all replicas must have the record. The same applies if it was lower when
+//! the leader last received metadata. A producer must never report an acknowledgment without such a response from the leader.
 //!
 //! Two kinds of ISR members count even though they no longer have the record:
 //!
-//! * A member whose disk has since lost the record counts, because the leader may not know about the loss yet.
-//! * A member whose log start offset has since passed the committed record counts, because a paused leader may respond late.
+//! * A member still counts if its disk has since lost the record, because the leader may not know about the loss yet.
+//! * A member still counts if its log start offset has since passed the committed record, because a paused leader may respond late.
 //!
 //! The check fails at a `ProduceCommitted` event with too few replicas, or at an acks=all `SendAcknowledged` event without a
 //! matching response.
@@ -56,12 +56,13 @@ impl AckOnMinIsr {
         let record = ledger.entry(leader, answer.last);
         let holds = |copy: &LogCopy| ledger.entry(copy, answer.last) == record;
         let is_named = |copy: &LogCopy| matches!(copy.process, ProcessId::Broker(broker) if answer.isr.contains(broker));
-        // The leader counts the records that the followers have fetched, not the records that they currently store. After fetching
+        // The leader considers what the followers have fetched, not what they currently store. After fetching
         // the record, a follower may have lost it or deleted it through retention.
         let held = |copy: &LogCopy| is_named(copy) && ledger.entry_before_loss(copy, answer.last) == record;
         let is_committed = record.is_some() && ledger.committed(answer.last) == record;
         let outlived = |copy: &LogCopy| is_named(copy) && is_committed && answer.last < copy.start && answer.last < copy.agreed();
-        // An idempotent producer retried a batch whose records compaction has since removed. The leader still recognizes the batch.
+        // An idempotent producer retried a batch whose records have since been removed by compaction. The leader still recognizes
+        // the batch.
         let was_cleaned = record.is_none() && answer.last < leader.end();
         let had = |copy: &LogCopy| is_named(copy) && answer.last < copy.agreed();
         let counts = |copy: &&LogCopy| {

@@ -1,7 +1,8 @@
 //! Tracks acknowledged records and detects their loss, for both `acks-all-durable` and `any-ack-durable`.
 //!
-//! Most acknowledged records are committed quickly. For committed records, it is enough to store the offset up to which a replica's
-//! log must match the committed log. Records that are acknowledged but not yet committed (acks=1) are kept in a pending list.
+//! Most acknowledged records are committed quickly. For committed records, it is enough to store a single offset. A replica's log
+//! must match the committed log up to that offset. Records that are acknowledged but not yet committed (acks=1) are kept in a
+//! pending list.
 //!
 //! Invariant: every acknowledged record is either pending or in the committed log below `settled_end`.
 
@@ -31,7 +32,7 @@ pub(in crate::check) struct AckedRecord {
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct AckedRecords {
     partitions: SortedMap<TopicPartition, AckedPartition>,
-    /// The number of records that were lost in the first data loss.
+    /// The number of records affected by the run's first data loss.
     pub(in crate::check) lost: u64,
     pub(in crate::check) finding: Finding,
 }
@@ -107,7 +108,7 @@ impl AckedRecords {
         }
     }
 
-    /// Verifies that a replica whose log has become authoritative has every acknowledged record at or above its log start offset.
+    /// Verifies that a newly authoritative log contains every acknowledged record at or above its start offset.
     fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId, role: &str) {
         if self.finding.is_violated() {
             return;

@@ -1,8 +1,8 @@
 //! `any-ack-durable`: no acknowledged record is lost, whether it was sent with acks=1 or acks=all.
 //!
 //! Kafka does not guarantee this property, because acks=1 confirms only that the leader appended the record. The check is therefore
-//! advisory. It shows the cost of acks=1 and affects the verdict only if the scenario's expectation names it. Records sent with
-//! acks=0 are never acknowledged.
+//! advisory. This check shows the cost of acks=1 and affects the verdict only if the scenario's expectation names it. Records sent
+//! with acks=0 are never acknowledged.
 //!
 //! The check fails, or reports `at-risk`, under the same conditions as `acks-all-durable`. If the lost record was acknowledged with
 //! acks=all, both checks fail.

@@ -1,9 +1,9 @@
 //! `committed-kept`: no committed record is lost.
 //!
 //! Every replica that can be elected cleanly must keep every committed record at its offset. These replicas are the members of the
-//! committed ISR and the eligible leader replicas (KIP-966). A record that a consumer has read counts as committed. A replica whose
-//! disk lost data is exempt from the `DiskLost` event until it has left both sets. In the metadata log, a record that a quorum
-//! leader reported as committed must never be truncated or replaced.
+//! committed ISR and the eligible leader replicas (KIP-966). A record that a consumer has read counts as committed. After a
+//! `DiskLost` event, the affected replica is exempt until it has left both the ISR and the eligible leader replicas. In the
+//! metadata log, a record that a quorum leader reported as committed must never be truncated or replaced.
 //!
 //! The check fails in these cases:
 //!

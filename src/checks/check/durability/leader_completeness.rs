@@ -6,7 +6,7 @@
 //! The check fails at a `BecameLeader` or `QuorumLeaderElected` event if the new leader's log lacks a record that was committed in
 //! an earlier epoch. The check also fails at a `HighWatermarkAdvanced` or `MetadataCommitted` event if an old leader commits
 //! records that the newest leader lacks. `committed-kept` and `strong-isr` often fail at the same time. If the record was
-//! acknowledged, so do `acks-all-durable` and `any-ack-durable`.
+//! acknowledged, `acks-all-durable` and `any-ack-durable` also fail.
 //!
 //! The guarantee does not apply if unclean leader election is enabled (the metadata quorum has no unclean elections), if
 //! `min.insync.replicas` or more replicas may lose data on disk, or if all eligible replicas shut down uncleanly (KIP-966). The

@@ -1,13 +1,13 @@
 //! `strong-isr`: all members of the controller's ISR have identical logs below the leader's high watermark.
 //!
 //! Any record that a leader exposes to consumers or acknowledges with acks=all must be on every replica that can be elected
-//! cleanly. These replicas are the ISR members and the eligible leader replicas (KIP-966). A replica whose disk lost data is exempt
-//! from the `DiskLost` event until it has left both sets.
+//! cleanly. These replicas are the ISR members and the eligible leader replicas (KIP-966). After a `DiskLost` event, the affected
+//! replica is exempt until it has left both the ISR and the eligible leader replicas.
 //!
-//! The check fails if a replica that acts as the leader has a record below its high watermark that a member of the committed ISR
-//! lacks. The logs are compared after each `HighWatermarkAdvanced`, `BecameLeader`, `PartitionChanged`, `LogTruncated` and
-//! `LogRecovered` event. `committed-kept` also fails if a member loses the record or joins the ISR without it. Only this check
-//! reports a high watermark that is ahead of the ISR.
+//! The check fails if a member of the committed ISR lacks a record below an acting leader's high watermark. The logs are compared
+//! after each `HighWatermarkAdvanced`, `BecameLeader`, `PartitionChanged`, `LogTruncated` and `LogRecovered` event.
+//! `committed-kept` also fails if a member loses the record or joins the ISR without it. Only this check reports a high watermark
+//! that is ahead of the ISR.
 //!
 //! The guarantee does not apply if unclean leader election is enabled. The check is not exercised if no leader had a high watermark
 //! above 0.

@@ -2,10 +2,9 @@
 //!
 //! Any record that a leader exposes to consumers or acknowledges with acks=all must be on every replica in the leader's local view
 //! of the ISR, regardless of later controller decisions. A member whose disk lost data is exempt until the leader removes it from
-//! the ISR. That member is also exempt for a broker that belatedly becomes the leader of an old epoch whose ISR includes the
-//! member.
+//! the ISR. The exemption also applies if a lagging broker becomes the leader of an old epoch whose ISR includes that member.
 //!
-//! The check fails if a replica that acts as the leader has a record below its high watermark that a member of its local ISR lacks.
+//! The check fails if a member of an acting leader's local ISR lacks a record below that leader's high watermark.
 //! The logs are compared at the same events as for `strong-isr`, and also at `IsrAdopted`. If the member is in the committed ISR
 //! too, `strong-isr` also fails.
 //!

@@ -1,4 +1,4 @@
-//! `fetched-offset`: an OffsetFetch response never returns less than the group's latest committed offset.
+//! `fetched-offset`: an OffsetFetch response never returns an offset below the group's latest committed offset.
 //!
 //! A consumer that receives a stale offset reprocesses records. A consumer that receives no offset falls back to
 //! `auto.offset.reset`.
@@ -29,8 +29,8 @@ use tribunal_model::ids::{LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicP
 /// A consumer's latest OffsetFetch request.
 #[derive(Clone, Debug, Default)]
 struct LatestOffsetFetch {
-    /// The lowest committed offset of each partition whose offset has changed since the request was sent. `None` means that the
-    /// partition had no committed offset at some point.
+    /// The lowest committed offset of each partition since the request was sent. Partitions with an unchanged offset are omitted.
+    /// `None` means that the partition had no committed offset at some point.
     lowest: SortedMap<TopicPartition, Option<Offset>>,
     answered_by: Option<ProcessId>,
 }
@@ -40,7 +40,7 @@ pub(in super::super) struct FetchedOffset {
     stored: SortedMap<GroupId, SortedMap<TopicPartition, Offset>>,
     group_of: SortedMap<ProcessId, GroupId>,
     requests: SortedMap<ProcessId, LatestOffsetFetch>,
-    /// The number of commit requests that have not received a successful response, for each offset.
+    /// The number of unacknowledged commit requests for each offset.
     open: SortedMap<(GroupId, TopicPartition, Offset), u32>,
     /// The number of partitions of `__consumer_offsets`.
     partitions: u32,

@@ -28,7 +28,7 @@ use crate::trace::view::GroupView;
 use tribunal_model::event::{Event, GroupFact, GroupId, GroupKind, GroupState, MemberId, offsets_partition};
 use tribunal_model::ids::{LeaderEpoch, PartitionIndex, ProcessId, Step, TopicPartition};
 
-/// All groups, and all consumers that are or were group members.
+/// All groups, and all consumers that have ever been group members.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ObservedGroups {
     groups: SortedMap<GroupId, ObservedGroup>,
@@ -42,7 +42,7 @@ pub(super) struct ObservedGroups {
     offsets_partitions: u32,
 }
 
-/// The coordinator's view of a group. This type extends the view that the terminal UI shows with data that only the checks need.
+/// The coordinator's view of a group. This type extends the terminal UI's view with data that only the checks need.
 #[derive(Clone, Debug)]
 pub(super) struct ObservedGroup {
     view: GroupView,
@@ -166,12 +166,12 @@ impl ObservedGroups {
         self.consumers.get(&process)
     }
 
-    /// Returns the live consumers that are or were in this group.
+    /// Returns the live consumers that have ever belonged to this group.
     pub(super) fn consumers_of(&self, group: &GroupId) -> impl Iterator<Item = (ProcessId, &ObservedConsumer)> {
         self.consumers.iter().filter(move |(_, consumer)| consumer.group == *group).map(|(process, consumer)| (*process, consumer))
     }
 
-    /// Records that a broker has become the coordinator for a partition of `__consumer_offsets`. `partitions` is that topic's
+    /// Notes that a broker has become the coordinator for a partition of `__consumer_offsets`. `partitions` is that topic's
     /// partition count. Later events report the groups that the broker loaded.
     pub(super) fn load(&mut self, process: ProcessId, partition: PartitionIndex, epoch: LeaderEpoch, partitions: u32) {
         self.offsets_partitions = partitions;
@@ -219,7 +219,7 @@ impl ObservedGroups {
         (consumer.group, consumer.topics) = (group.clone(), Arc::clone(topics));
     }
 
-    /// Records that a consumer joined its group with the given member ID and generation or epoch.
+    /// Notes that a consumer joined its group with the given member ID and generation or epoch.
     pub(super) fn join(&mut self, process: ProcessId, group: &GroupId, member: &MemberId, epoch: i32) {
         let consumer = self.consumers.entry(process).or_default();
         (consumer.group, consumer.member, consumer.epoch) = (group.clone(), member.clone(), epoch);
@@ -241,7 +241,7 @@ impl ObservedGroups {
         }
     }
 
-    /// Records that a consumer left its group or received a non-retriable error.
+    /// Notes that a consumer left its group or received a non-retriable error.
     pub(super) fn leave(&mut self, process: ProcessId) {
         if let Some(consumer) = self.consumers.get_mut(&process) {
             consumer.topics = Arc::default();
@@ -249,7 +249,7 @@ impl ObservedGroups {
         }
     }
 
-    /// Records that a consumer left because its application stopped polling. The consumer has no member ID until it rejoins.
+    /// Notes that a consumer left because its application stopped polling. The consumer has no member ID until it rejoins.
     pub(super) fn go_silent(&mut self, process: ProcessId) {
         if let Some(consumer) = self.consumers.get_mut(&process) {
             consumer.member = MemberId::default();
@@ -257,7 +257,7 @@ impl ObservedGroups {
         }
     }
 
-    /// Removes a terminated process. Returns its consumer state if the process ever belonged to a group.
+    /// Removes a terminated process. Returns the process's consumer state if it ever belonged to a group.
     pub(super) fn end(&mut self, process: ProcessId) -> Option<ObservedConsumer> {
         self.consumers.remove(&process)
     }
@@ -273,7 +273,7 @@ impl ObservedGroups {
         self.consumers_of(group).any(|(_, consumer)| consumer.member == *member)
     }
 
-    /// Returns a subscribed consumer that is polling but that the coordinator does not list as a member.
+    /// Returns a subscribed consumer that is polling but is missing from the coordinator's member list.
     pub(super) fn outsider(&self, group: &GroupId) -> Option<ProcessId> {
         let known = self.groups.get(group)?;
         let is_out =
@@ -281,7 +281,7 @@ impl ObservedGroups {
         self.consumers_of(group).find(|(_, consumer)| is_out(consumer)).map(|(process, _)| process)
     }
 
-    /// Returns another live consumer that owns this partition and that the coordinator still lists as a member of the group.
+    /// Returns another live consumer that owns this partition and is still on the coordinator's member list.
     pub(super) fn rival(&self, process: ProcessId, group: &GroupId, partition: TopicPartition) -> Option<ProcessId> {
         let known = self.groups.get(group)?;
         let is_member = |other: &ObservedConsumer| known.has_member(&other.member) && !self.has_missed_a_round(known, other);

@@ -1,11 +1,11 @@
 //! `no-stale-commit`: only a partition's current owner changes the group's committed offset for that partition.
 //!
-//! The coordinator must accept a commit only from a current member, and not for a partition that another member owns. The owner may
-//! rewind the offset. A non-member may commit only while the partition has no owner. A member of a classic group must commit in the
-//! generation of the latest assignment.
+//! The coordinator must accept commits only from current members. It must reject a commit for a partition that another member owns.
+//! The owner may rewind the offset. A non-member may commit only while the partition has no owner. A member of a classic group must
+//! commit in the generation of the latest assignment.
 //!
-//! The `OffsetCommitted` event is emitted after the commit has been replicated, but the check uses the group state from when the
-//! coordinator accepted the commit.
+//! The `OffsetCommitted` event is emitted after the commit has been replicated. However, the check uses the group's state at the
+//! time that the commit was accepted.
 //!
 //! The check fails at an `OffsetCommitted` event that breaks these rules. The check is not exercised if no offset was committed.
 

@@ -12,9 +12,9 @@
 //! * The application has not polled within `max.poll.interval.ms`. The consumer has left the group, but the application keeps
 //!   processing the records from its last poll until it polls again. A static member keeps its membership during this time but
 //!   loses its partitions in the next assignment.
-//! * A static member of a classic group missed a rebalance. The coordinator keeps the member until its session times out (KIP-345)
-//!   and the group leader assigns partitions to it, but its old partitions may have new owners. The member finds out with its next
-//!   heartbeat, and its commits are rejected until then.
+//! * A static member of a classic group missed a rebalance. The coordinator keeps the member until its session times out (KIP-345).
+//!   The group leader still assigns partitions to the member, but its old partitions may have new owners. The member's commits are
+//!   rejected until its next heartbeat reveals the rebalance.
 //!
 //! The check is not exercised if no partition was assigned.
 

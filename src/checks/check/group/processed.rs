@@ -4,9 +4,9 @@
 //! committed record, starting at the group's first position in the partition. At-most-once means that the group never processes a
 //! record twice.
 //!
-//! `processed-at-least-once` fails at a `PositionSet` or `PollReturned` event if a member moves past a readable record that is
-//! unprocessed and that no live member has polled. The group will never return to such a record. A live application is assumed to
-//! process every record that it has polled, regardless of which member owns the partition.
+//! `processed-at-least-once` fails at a `PositionSet` or `PollReturned` event if a member moves past a readable record that has
+//! been neither processed nor polled by a live member. The group will never return to such a record. A live application is assumed
+//! to process every record that it has polled, regardless of which member owns the partition.
 //!
 //! `processed-at-least-once` also fails once a live application has abandoned a record (`RecordGivenUp`) and the group has
 //! committed past that record (`CommitAnswered`), in either order. Until both have happened, the restarted application or the
@@ -17,7 +17,7 @@
 //! The guarantees do not cover records that the application skips with an explicit seek, records that retention or compaction
 //! deleted before they were read, or truncated records. An offset reset does not count as a seek.
 //!
-//! Each check is not exercised if no group with the corresponding guarantee processed a record.
+//! A check is exercised only if a group with the corresponding guarantee processed a record.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -45,14 +45,14 @@ struct GroupProgress {
     frontier: Option<Offset>,
 }
 
-/// The check that no record is skipped.
+/// Checks that no record is skipped.
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct ProcessedAtLeastOnce {
     progress: SortedMap<(usize, TopicPartition), GroupProgress>,
     finding: Finding,
 }
 
-/// The check that no record is processed twice.
+/// Checks that no record is processed twice.
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct ProcessedAtMostOnce {
     /// The offsets that each at-most-once group has processed.
@@ -68,11 +68,11 @@ pub(in super::super) struct ProcessedAtMostOnce {
 type IsReadable<'a> = &'a dyn Fn(Offset) -> bool;
 
 impl ProcessedAtLeastOnce {
-    /// Handles a seek, with which the application deliberately skips the records before the new position.
+    /// Handles a seek. An application that seeks forward skips records deliberately.
     fn seek(&mut self, reader: ProcessId, processing: &Processing, place: Place) {
         let Place { partition, offset: position } = place;
         let progress = self.progress.entry((processing.group, partition)).or_default();
-        // The application deliberately skips any records before the new position that it has not polled. Records at or after the
+        // Any unpolled records before the new position are skipped deliberately. Records at or after the
         // new position will be polled again.
         let is_left =
             |offset: &Offset, holder: Option<ProcessId>| if *offset < position { holder.is_some() } else { holder != Some(reader) };
@@ -111,7 +111,7 @@ impl ProcessedAtLeastOnce {
         // records.
         let dropped = progress.unprocessed.range(..position).find(|(offset, holder)| holder.is_none() && is_readable(**offset));
         let given_up =
-            // Records that this consumer abandoned are not checked until the group commits past them, because a restarted consumer
+            // This consumer's abandoned records are not checked until the group commits past them, because a restarted consumer
             // may still process them.
             progress.given_up.range(..position).find(|(offset, holder)| Some(**holder) != reader && is_readable(**offset));
         if let Some(offset) = passed.or(dropped.map(|(offset, _)| *offset)).or(given_up.map(|(offset, _)| *offset)) {

@@ -1,9 +1,9 @@
-//! Checks for `converges` that a stable group receives no new assignment until the next disruption. A group that keeps rebalancing
-//! has not converged, even if it is stable between rebalances.
+//! Verifies, as part of the `converges` check, that a stable group receives no new assignment until the next disruption. A group
+//! that keeps rebalancing has not converged, even if it is stable between rebalances.
 //!
-//! A new assignment is justified if the coordinator removed a member that no longer corresponds to a live consumer. This happens
-//! when a session expires long after the process terminated, which is common for static members, or when the application has
-//! stopped polling. Removing a live consumer that then rejoins does not justify a new assignment.
+//! A new assignment is justified if the coordinator removed a member that no longer corresponds to a live consumer. A member is
+//! removed in this way when its application stops polling, or when its session expires long after its process terminated. Late
+//! expiry is common for static members. Removing a live consumer that then rejoins does not justify a new assignment.
 //!
 //! After a topic is created or deleted, each group may receive one more assignment at any later time. Members with a pattern
 //! subscription notice the change only when they refresh their metadata after `metadata.max.age.ms`.
@@ -13,7 +13,7 @@ use tribunal_model::sorted::SortedSet;
 use super::ObservedGroups;
 use tribunal_model::event::{GroupFact, GroupId};
 
-/// Tracks whether groups must keep their assignments, and which groups may still receive a new assignment.
+/// Tracks whether assignments must stay unchanged, and which groups may still receive a new assignment.
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct Rest {
     is_at_rest: bool,
@@ -25,7 +25,7 @@ pub(in super::super) struct Rest {
 }
 
 impl Rest {
-    /// Starts requiring that assignments do not change. Call this method once all groups are stable.
+    /// Requires assignments to stay unchanged from now on. Call this method once all groups are stable.
     pub(in super::super) fn begin(&mut self) {
         self.is_at_rest = true;
         self.excused.clear();
@@ -35,7 +35,7 @@ impl Rest {
         self.is_at_rest
     }
 
-    /// Records that a topic was created or deleted.
+    /// Notes that a topic was created or deleted.
     pub(in super::super) fn change_topics(&mut self) {
         self.have_topics_changed = true;
         self.noticed.clear();

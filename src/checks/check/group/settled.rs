@@ -1,4 +1,4 @@
-//! The conditions that `converges` requires of consumer groups.
+//! The conditions that consumer groups must meet to pass the `converges` check.
 //!
 //! Every group with a live consumer must be Stable, and every consumer that is polling must be a member. Each partition of the
 //! subscribed topics must be owned by exactly one consumer that is aware of its assignment.

@@ -70,7 +70,7 @@ impl MetadataStory {
     }
 }
 
-/// Returns the digest of the record at the given offset, as it was last written before the commit by the server that committed it.
+/// Returns the digest of the last record that the committing server wrote at the given offset before the commit.
 fn written(events: &[Event], place: Place, committed: &Event) -> Option<Digest> {
     let of_committer = |event: &&Event| event.process == committed.process && event.step < committed.step;
     // Search backward, because an offset is rewritten after a truncation.

@@ -1,7 +1,8 @@
 //! Explains a violated check from the events of its run.
 //!
-//! For a lost record, a verdict names the broker that acknowledged the record, the replicas that had it at that time, the step from
-//! which it could no longer be recovered, how each replica lost it, the cause, and the settings that prevent the loss.
+//! For a lost record, a verdict names the broker that acknowledged the record and the replicas that had it at that time. The
+//! verdict then shows when the record became unrecoverable and how each replica lost it. It ends with the cause and the settings
+//! that prevent the loss.
 //!
 //! Invariant: a verdict has at most [`Verdict::LINES_MAX`] lines.
 
@@ -63,7 +64,7 @@ pub struct Fix {
 pub struct Suggestion {
     /// The settings, in the form that `--set` takes.
     pub settings: Vec<String>,
-    /// A single text that contains both the settings and the reason why they help.
+    /// A message that lists the settings and explains why they help.
     pub words: String,
     /// The reason why the settings help, as a clause without a final period.
     pub reason: String,
@@ -138,20 +139,20 @@ impl Verdict {
         self.fix.as_ref()
     }
 
-    /// Returns the command that repeats the run with the settings of the fix.
+    /// Returns the command that repeats the run with the suggested settings.
     #[must_use]
     pub fn fix_command(&self) -> Option<String> {
         let fix = self.fix.as_ref().filter(|fix| !fix.settings.is_empty())?;
         Some(fix.settings.iter().fold(self.command.clone()?, |command, setting| format!("{command} --set {setting}")))
     }
 
-    /// Records that the run was repeated with the settings of `kept` and that the problem disappeared.
+    /// Notes that the problem disappeared when the run was repeated with the settings in `kept`.
     #[must_use]
     pub fn kept_by(self, kept: &Suggestion) -> Self {
         self.with_fix(Some(kept.to_fix(true)))
     }
 
-    /// Records that the problem remained when the run was repeated with each list of settings in `tried`.
+    /// Notes that the problem remained when the run was repeated with each list of settings in `tried`.
     #[must_use]
     pub fn kept_by_none(self, tried: &[Vec<String>]) -> Self {
         let tried: Vec<String> = tried.iter().map(|settings| settings.join(" and ")).collect();
@@ -230,7 +231,7 @@ impl<'a> VerdictWriter<'a> {
 
     fn violation(&self, result: &CheckResult) -> Verdict {
         let mut lines = vec![self.headline(result, &result.detail)];
-        // A check that waits for a deadline is violated at whichever routine event comes next, and that event explains nothing.
+        // A missed deadline is detected at the next routine event, which does not explain the violation.
         if let Some(event) = result.step.and_then(|step| self.event(step)).filter(|event| event.is_beat()) {
             let text = event.text(&self.names, self.events).words;
             lines.push(line("Event", &format!("{} {text}", self.names.process(event.process))));

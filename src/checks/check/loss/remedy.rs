@@ -71,7 +71,7 @@ pub(super) fn suggestions(story: &LossStory<'_>, names: &Names) -> Vec<Suggestio
     }
     if !all.is_empty() {
         let mut settings = vec![acks_all, format!("topic.{topic}.unclean.leader.election.enable=false")];
-        // With two replicas, `min.insync.replicas=2` rejects all writes while one of them is down.
+        // With two replicas, `min.insync.replicas=2` rejects all writes while either replica is down.
         settings.extend((story.replicas >= 3).then_some(min_insync));
         all.push(Suggestion::new(settings, "together, these settings protect an acknowledged record when some replicas fail"));
     }
@@ -108,8 +108,7 @@ fn lost_unflushed_data(story: &LossStory<'_>) -> bool {
     removals(story).any(|how| matches!(how, CopyRemoval::Recovered { .. }))
 }
 
-/// Returns whether a replica lost the record from its disk while another replica still had the record and would have been elected
-/// under KIP-966.
+/// Returns whether one replica lost the record from its disk but KIP-966 would have elected another replica that still had it.
 fn needs_eligible_leaders(story: &LossStory<'_>) -> bool {
     let is_disk_loss = |how| matches!(how, CopyRemoval::DiskReplaced | CopyRemoval::Recovered { .. });
     story.was_elsewhere && !story.has_eligible_leaders && removals(story).any(is_disk_loss)

@@ -57,7 +57,7 @@ pub(super) struct Copies {
     pub(super) short: Vec<(ProcessId, Offset)>,
 }
 
-/// The leader at the end of the trace, and the record that the leader has at the lost record's offset.
+/// The leader at the end of the trace, and the record that it stores in place of the lost record.
 pub(super) struct LeaderNow {
     pub(super) leader: Option<(ProcessId, LeaderEpoch)>,
     pub(super) end: Offset,
@@ -262,7 +262,7 @@ impl Fold {
         });
     }
 
-    /// Records a disk failure that has affected the log since its last recovery.
+    /// Stores a disk failure that has affected the log since its last recovery.
     fn blame(&mut self, process: ProcessId, what: DiskHistory) {
         let worst = self.disks.entry(process).or_default();
         *worst = what.max(*worst);

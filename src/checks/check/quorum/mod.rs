@@ -1,4 +1,4 @@
-//! Checks for the metadata quorum's votes, leaders, voter changes and log.
+//! The checks that cover the metadata quorum's votes, leaders, voter changes and log.
 
 pub(super) mod election_safety;
 pub(super) mod metadata_log_matching;
@@ -22,7 +22,7 @@ pub(super) fn is_quorum_state_doubtful(fact: &WorldFact) -> bool {
     }
 }
 
-/// Returns whether this file stores a voter's epoch and vote, including the temporary file that is written before the rename.
+/// Returns whether this file stores a voter's epoch and vote. The temporary file that is written before the rename also counts.
 fn is_quorum_state(file: FilePath) -> bool {
     let state = FilePath { name: FileName::QuorumState, ..file };
     matches!(file.folder, Folder::Root(_)) && (file == state || file == state.temporary())

@@ -4,9 +4,9 @@
 //! must not write a second change before the first change is committed. A node with a new disk counts as a different voter, so
 //! replacing a disk takes two changes.
 //!
-//! The check fails at a `MetadataCommitted` event that commits a voter set that differs from the previous set by more than one
-//! voter. The check also fails at a `VotersChanged` event that a leader writes in its own epoch while an earlier change in its log
-//! is uncommitted. Once two majorities are disjoint, `leader-completeness` and `committed-kept` may also fail.
+//! The check fails at a `MetadataCommitted` event if the newly committed voter set differs from the previous set by more than one
+//! voter. The check also fails at a `VotersChanged` event if a leader writes a change in its own epoch before an earlier change in
+//! its log is committed. Once two majorities are disjoint, `leader-completeness` and `committed-kept` may also fail.
 //!
 //! The check is not exercised if the voter set never changed.
 
@@ -30,7 +30,7 @@ pub(in crate::check) struct OneVoterChange {
 }
 
 impl OneVoterChange {
-    /// Records that a node was elected leader of the quorum.
+    /// Notes that a node was elected leader of the quorum.
     fn lead(&mut self, process: ProcessId, epoch: LeaderEpoch) {
         self.leader.insert(process, epoch);
     }

@@ -24,7 +24,7 @@ pub(in crate::check) struct QuorumTime {
 }
 
 impl QuorumTime {
-    /// Records a node's new role.
+    /// Stores a node's new role.
     pub(in crate::check) fn change_role(&mut self, at: Instant, process: ProcessId, role: QuorumRole, counts: &mut Counts) {
         if role == QuorumRole::Leader {
             self.begin(at, process, counts);
@@ -33,7 +33,7 @@ impl QuorumTime {
         }
     }
 
-    /// Records that a node has started acting as the leader.
+    /// Notes that a node has started acting as the leader.
     pub(in crate::check) fn begin(&mut self, at: Instant, process: ProcessId, counts: &mut Counts) {
         if !self.leaders.contains(&process) {
             self.count_until(at, counts);
@@ -42,7 +42,7 @@ impl QuorumTime {
         }
     }
 
-    /// Records that a node is not acting as the leader, because it learned of another leader or terminated.
+    /// Notes that a node is not acting as the leader, because it learned of another leader or terminated.
     pub(in crate::check) fn end(&mut self, at: Instant, process: ProcessId, counts: &mut Counts) {
         if self.leaders.contains(&process) {
             self.count_until(at, counts);
@@ -69,7 +69,7 @@ impl QuorumTime {
         self.since = at;
     }
 
-    /// Records that a node uses this voter set. Each set is counted once, when the first node uses it.
+    /// Notes that a node uses this voter set. Each set is counted once, when the first node uses it.
     pub(in crate::check) fn change_voters(&mut self, voters: &VoterSetFacts, counts: &mut Counts) {
         if voters.offset > Offset::ZERO && self.voter_sets.insert((voters.offset, voters.epoch)) {
             counts.voter_changes += 1;

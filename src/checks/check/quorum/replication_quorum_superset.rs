@@ -1,16 +1,16 @@
 //! `replication-quorum-superset`: the leader's maximal ISR includes the controller's ISR and the eligible leader replicas.
 //!
 //! The leader of the current epoch must wait for every replica that the controller can elect without data loss. The committed ISR
-//! grows only through that leader's proposals, and the leader waits for a proposed member immediately. Any change that the leader
-//! has not seen yet can therefore only shrink the ISR. Eligible leader replicas outside the ISR (KIP-966) need to be included only
-//! while the high watermark advances. When the ISR is smaller than `min.insync.replicas`, the high watermark does not advance, so
-//! those replicas miss no committed records.
+//! grows only through that leader's proposals, and the leader starts waiting for a new member as soon as it proposes that member.
+//! Any change that the leader has not seen yet can therefore only shrink the ISR. Eligible leader replicas outside the ISR
+//! (KIP-966) need to be included only while the high watermark advances. When the ISR is smaller than `min.insync.replicas`, the
+//! high watermark does not advance, so those replicas miss no committed records.
 //!
 //! The check fails in these cases:
 //!
-//! * A `PartitionChanged` event adds a replica to the ISR that is not in the leader's maximal ISR.
+//! * A `PartitionChanged` event adds an ISR member that is not in the leader's maximal ISR.
 //! * The leader drops an ISR member at an `IsrAdopted` event without having a newer partition epoch than the controller.
-//! * A `HighWatermarkAdvanced` event does not wait for an eligible leader replica.
+//! * The leader advances the high watermark (`HighWatermarkAdvanced`) without waiting for an eligible leader replica.
 //!
 //! No other check fails at the same event, but `strong-isr` and `committed-kept` may fail once the high watermark advances.
 //!

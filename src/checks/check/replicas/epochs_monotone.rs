@@ -3,9 +3,9 @@
 //! A newer version of a partition's metadata must not have a lower leader epoch. Each version must have the same content regardless
 //! of which controller reports it. A recreated topic has a new ID, so its partitions are tracked separately.
 //!
-//! A running node must never return to an earlier quorum epoch. A voter must not do so even after a restart, because it writes its
-//! vote to disk before sending it. A node is exempt if its disk was replaced or its quorum state file was silently corrupted.
-//! Finally, a leader must not count a fetch that was sent in an earlier leader epoch (KIP-320).
+//! A running node must never return to an earlier quorum epoch. A voter must keep its epoch even across a restart, because it
+//! writes its vote to disk before sending it. A node is exempt if its disk was replaced or its quorum state file was silently
+//! corrupted. Finally, a leader must not count a fetch that was sent in an earlier leader epoch (KIP-320).
 //!
 //! The check fails in these cases:
 //!
@@ -32,7 +32,7 @@ pub(in crate::check) struct EpochsMonotone {
     versions: SortedMap<TopicPartition, Vec<Arc<PartitionFacts>>>,
     quorum: SortedMap<ProcessId, LeaderEpoch>,
     voters: SortedSet<ProcessId>,
-    /// The newest leader epoch in which each broker was a follower of each partition.
+    /// The newest leader epoch that each broker has seen as a follower, by partition.
     followed: SortedMap<(TopicPartition, ProcessId), LeaderEpoch>,
     finding: Finding,
 }
@@ -111,7 +111,7 @@ impl EpochsMonotone {
         }
     }
 
-    /// Records that a node is or was a voter.
+    /// Notes that a node is or was a voter.
     fn note_voter(&mut self, voter: ProcessId) {
         self.voters.insert(voter);
     }

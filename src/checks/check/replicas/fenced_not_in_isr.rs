@@ -4,10 +4,10 @@
 //! or that has restarted since the leader proposed it (KIP-903). Without eligible leader replicas (`elr = off`), the last ISR
 //! member stays in the ISR, because no other replica can safely become the leader.
 //!
-//! The check fails at a new `PartitionChanged` event whose ISR contains a fenced broker, or that adds a broker that is shutting
-//! down or has re-registered since the proposal. The check also fails if a broker is still in an ISR at the first event with a
-//! later time than its `BrokerFenced` or `BrokerRegistered` event. If the broker lacks committed records, `committed-kept` also
-//! fails.
+//! The check fails at a new `PartitionChanged` event whose ISR contains a fenced broker. It fails too if the event adds a broker
+//! that is shutting down or has re-registered since the proposal. The check also fails if a broker is still in an ISR once
+//! simulated time has advanced past its `BrokerFenced` or `BrokerRegistered` event. If the broker lacks committed records,
+//! `committed-kept` also fails.
 //!
 //! The check is not exercised if no broker was in an ISR.
 

@@ -4,8 +4,7 @@
 //! with a lower high watermark, because followers learn the high watermark one fetch late. KIP-207 hides this decrease from
 //! consumers.
 //!
-//! The check fails at a `HighWatermarkAdvanced` or `BecameLeader` event that reports a lower high watermark than the same broker
-//! had earlier in the same epoch.
+//! The check fails at a `HighWatermarkAdvanced` or `BecameLeader` event that lowers a broker's high watermark within an epoch.
 //!
 //! The check is not exercised if no high watermark advanced.
 

@@ -43,7 +43,7 @@ impl OffsetBounds {
         }
     }
 
-    /// Checks the last stable offset, which is the limit up to which a leader serves `read_committed` consumers.
+    /// Checks the last stable offset, which limits how far `read_committed` consumers can read.
     fn judge_stable(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, stable: Offset) {
         let Some(copy) = ledger.copy(ctx.event.process) else { return };
         self.0.judge();

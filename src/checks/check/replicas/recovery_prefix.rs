@@ -17,8 +17,8 @@
 //! * Records that the log cleaner has removed or was removing may be missing, even at the end of the log.
 //! * A batch's checksum does not cover the leader epoch, so bit rot can change a record's epoch without being detected.
 //!
-//! The check fails at a `LogRecovered` event if the log has a changed record, a gap, unexplained extra records or too low an end
-//! offset. If the disk returned corrupted data, the log may end at any earlier offset. If the replica is in the ISR,
+//! The check fails at a `LogRecovered` event if the log has a changed record, a gap, unexplained extra records or an end offset
+//! that is too low. If the disk returned corrupted data, the log may end at any earlier offset. If the replica is in the ISR,
 //! `committed-kept` and `strong-isr` may also fail.
 //!
 //! The check is not exercised if no log was recovered.

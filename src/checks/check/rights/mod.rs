@@ -1,7 +1,7 @@
 //! The authorization checks.
 //!
-//! These checks do not trust a broker's own authorization decisions. They reconstruct each broker's ACLs from the changes that the
-//! controller committed and from the metadata offset that the broker has applied.
+//! These checks do not trust a broker's own authorization decisions. The checks reconstruct each broker's ACLs from the
+//! controller's committed changes and the broker's applied metadata offset.
 
 pub(super) mod no_read_without_right;
 pub(super) mod refused_write_not_stored;
@@ -14,7 +14,7 @@ use tribunal_model::ids::{Offset, ProcessId, Step};
 use tribunal_model::security::{Access, Acl, Acls, Identity, Operation, ResourceKind, Rights};
 use tribunal_model::sorted::SortedMap;
 
-/// The maximum number of tracked requests. A request is processed long before this number of newer requests can arrive.
+/// The maximum number of tracked requests. A request is processed long before this many newer requests can arrive.
 const REQUESTS_MAX: usize = 20_000;
 
 /// A client's identity and the broker's ACLs at the time that a request arrived.
@@ -34,7 +34,7 @@ struct RequestRights {
     clients: SortedMap<ConnectionNumber, (Arc<Identity>, Access)>,
     /// The deliveries of each request, keyed by the step at which the request was sent. The network may deliver a request twice.
     requests: SortedMap<Step, Vec<Arrival>>,
-    /// Whether the run uses authentication or ACLs. Most runs use neither, and tracking must not slow them down.
+    /// Whether the run uses authentication or ACLs. Most runs use neither feature, and tracking must not slow those runs down.
     is_on: bool,
 }
 
@@ -115,8 +115,8 @@ impl RequestRights {
         }
     }
 
-    /// Evaluates whether the request's client was authorized. Returns `None` if the request is not subject to ACLs, and an error
-    /// with the client's identity if the client lacked the permission.
+    /// Evaluates whether the request's client was authorized. Returns `None` if the request is not subject to ACLs. Returns an
+    /// error with the client's identity if the client lacked the permission.
     fn judge(&self, request: Step, operation: Operation, topic: &str) -> Option<Result<(), &Identity>> {
         let arrivals = self.requests.get(&request)?;
         let first = arrivals.first().filter(|first| first.access != Access::Unchecked)?;

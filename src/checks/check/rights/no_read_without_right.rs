@@ -6,7 +6,7 @@
 //! The check fails at the fetch response that contains the records, or at the poll that returns them. A response event names only
 //! one partition, so the other partitions in a response to an external client are not checked.
 //!
-//! The check is not exercised if no client that is subject to ACLs read a record.
+//! The check is not exercised if no record was read by a client that is subject to ACLs.
 
 use super::RequestRights;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};

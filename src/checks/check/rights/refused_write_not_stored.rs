@@ -1,9 +1,10 @@
 //! `refused-write-not-stored`: a leader never appends records from a client that failed authentication or lacks write permission.
 //!
-//! The check uses the ACLs that the leader had when the request arrived. Records that a coordinator writes to an internal topic on
-//! behalf of a client are not checked, because they require permissions on the group or transactional ID instead.
+//! The check uses the ACLs that the leader had when the request arrived. The check ignores records that a coordinator writes to an
+//! internal topic on behalf of a client. Those writes require permissions on the group or transactional ID instead.
 //!
-//! The check fails at the unauthorized append. The check is not exercised if no client that is subject to ACLs wrote a record.
+//! The check fails at the unauthorized append. The check is not exercised if no record was written by a client that is subject to
+//! ACLs.
 
 use super::RequestRights;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
@@ -19,7 +20,7 @@ use tribunal_model::sorted::SortedSet;
 pub(in crate::check) struct RefusedWriteNotStored {
     finding: Finding,
     rights: RequestRights,
-    /// The requests with which operators abort transactions. These requests require a cluster permission instead of a topic
+    /// The requests that operators use to abort transactions. These requests require a cluster permission instead of a topic
     /// permission.
     markers: SortedSet<Step>,
 }

@@ -6,7 +6,7 @@ use tribunal_model::ids::{Offset, ProcessId};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::check) struct IsrComparison {
-    /// The number of leader and replica pairs that were compared.
+    /// The number of comparisons between a leader and a replica.
     pub(in crate::check) pairs: u64,
     pub(in crate::check) first: Option<LogDifference>,
 }

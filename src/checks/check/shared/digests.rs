@@ -12,8 +12,8 @@ pub(in crate::check) struct Tally {
     pub(in crate::check) sent: u32,
     /// The number of offsets at which the committed log contains the record.
     pub(in crate::check) stored: u32,
-    /// The number of offsets at which the record was read. A read counts only if its offset is higher than that of every earlier
-    /// read, so reads by a second consumer or after a rewind are not counted.
+    /// The number of offsets at which the record was read. A read counts only if it is at a higher offset than all earlier reads.
+    /// Reads by a second consumer or after a rewind are therefore not counted.
     pub(in crate::check) read: u32,
     /// The offset after the last counted read.
     pub(in crate::check) read_end: Offset,

@@ -31,7 +31,7 @@ pub(in crate::check) struct Liveness {
     pub(in crate::check) metadata_end: Offset,
     /// The time and end offset of each recent metadata commit.
     commits: VecDeque<(Instant, Offset)>,
-    /// The time of the controller's latest decision. This time is tracked separately from commits because the controller also
+    /// The time of the controller's latest decision. Decisions are tracked separately from commits because the controller also
     /// commits no-op records.
     pub(in crate::check) metadata_changed_at: Instant,
 }
@@ -57,7 +57,7 @@ impl Liveness {
         }
     }
 
-    /// Records a broker registration. Returns false if the registration was already known.
+    /// Stores a broker registration. Returns false if the registration was already known.
     pub(in crate::check) fn register(&mut self, broker: BrokerId, incarnation: Incarnation, epoch: BrokerEpoch) -> bool {
         let is_new = self.registered.get(&broker).is_none_or(|known| *known < epoch);
         if is_new {
@@ -69,7 +69,7 @@ impl Liveness {
         is_new
     }
 
-    /// Records that a process was paused or resumed.
+    /// Notes that a process was paused or resumed.
     pub(in crate::check) fn pause(&mut self, process: ProcessId, is_paused: bool) {
         if is_paused {
             self.paused.insert(process);
@@ -78,7 +78,7 @@ impl Liveness {
         }
     }
 
-    /// Records that a broker has applied the metadata below `end`.
+    /// Notes that a broker has applied the metadata below `end`.
     pub(in crate::check) fn apply_metadata(&mut self, process: ProcessId, end: Offset) {
         if let Some(broker) = broker_of(process) {
             self.applied.insert(broker, end);
@@ -89,7 +89,7 @@ impl Liveness {
         if end > self.metadata_end {
             self.metadata_end = end;
             self.commits.push_back((at, end));
-            // Of the commits that every broker should have applied by now, only the newest needs to be kept.
+            // Keep only the newest of the commits that every broker should have applied by now.
             while self.commits.get(1).is_some_and(|(next, _)| next.plus(FOLLOWING) <= at) {
                 self.commits.pop_front();
             }
@@ -101,7 +101,7 @@ impl Liveness {
         voters.clone_into(&mut self.voters);
     }
 
-    /// Records that a node's disk was replaced. If voters are identified by directory ID, the node is no longer a voter.
+    /// Notes that a node's disk was replaced. If voters are identified by directory ID, the node is no longer a voter.
     pub(in crate::check) fn replace_disk(&mut self, process: ProcessId) {
         let is_its = |voter: &&VoterKey| voter.voter == process && voter.directory.is_some();
         self.replaced.extend(self.voters.iter().filter(is_its));
@@ -129,7 +129,7 @@ impl Liveness {
         self.stalled.insert(process, at);
     }
 
-    /// Records that a process emitted an event. Returns whether the event ends a disk stall.
+    /// Notes that a process emitted an event. Returns whether the event ends a disk stall.
     pub(in crate::check) fn wake(&mut self, process: ProcessId, now: Instant) -> bool {
         // Other events at the same instant come from the `step` call in which the stall began.
         let is_awake = self.stalled.get(&process).is_some_and(|at| *at < now);
@@ -141,7 +141,7 @@ impl Liveness {
         broker_of(process).and_then(|broker| self.applied.get(&broker)).copied().unwrap_or_default()
     }
 
-    /// Returns the live brokers that the controller is able to recognize as live.
+    /// Returns the running brokers whose heartbeats the controller can accept.
     pub(in crate::check) fn recognised(&self) -> BrokerSet {
         self.usurped.iter().fold(self.brokers, BrokerSet::without)
     }

@@ -19,7 +19,7 @@ const CHANGE: Duration = Duration::from_secs(1);
 /// The maximum number of consecutive postponements. A cluster that never stops changing has not converged.
 const PUT_OFF_MAX: u32 = 3;
 
-/// The kind, location and description of something that has not converged.
+/// The kind, location and description of a convergence failure.
 pub(in crate::check) type Unsettled = (ViolationKind, Option<Place>, String);
 
 #[derive(Clone, Debug, Default)]
@@ -31,7 +31,7 @@ pub(in crate::check) struct QuietTime {
     put_off: u32,
     /// Whether groups must keep their assignments.
     rest: Rest,
-    /// When a broker last became a group coordinator.
+    /// The last time that a broker became a group coordinator.
     coordinator_since: Instant,
     cuts: u32,
     /// Whether the cluster has failed to converge. Only the first failure is reported, and no further evaluations run.
@@ -41,7 +41,7 @@ pub(in crate::check) struct QuietTime {
 /// The result of evaluating whether the cluster has converged.
 pub(in crate::check) struct Examined {
     pub(in crate::check) unsettled: Option<Unsettled>,
-    /// The known bug that would also keep Apache Kafka from converging, if any.
+    /// A known bug, if any, that would prevent Apache Kafka from converging in the same situation.
     pub(in crate::check) fault: Option<KafkaFault>,
 }
 
@@ -58,7 +58,7 @@ impl QuietTime {
         self.rest.end();
     }
 
-    /// Records that a broker became a coordinator, either through a controller decision or because of a fault.
+    /// Notes that a broker became a coordinator, either through a controller decision or because of a fault.
     pub(in crate::check) fn change_coordinator(&mut self, at: Instant) {
         self.coordinator_since = at;
         if self.rest.is_on() {
@@ -72,7 +72,7 @@ impl QuietTime {
         self.rest.end();
     }
 
-    /// Records that a topic was created or deleted while groups existed.
+    /// Notes that a topic was created or deleted while groups existed.
     pub(in crate::check) fn change_topics(&mut self) {
         self.rest.change_topics();
     }
@@ -85,7 +85,7 @@ impl QuietTime {
         group
     }
 
-    /// Records that a network link failed (`is_cut` is true) or was restored.
+    /// Notes that a network link failed (`is_cut` is true) or was restored.
     pub(in crate::check) fn count_cut(&mut self, is_cut: bool) {
         self.cuts = if is_cut { self.cuts + 1 } else { self.cuts.saturating_sub(1) };
     }
@@ -95,7 +95,7 @@ impl QuietTime {
         self.due.is_some_and(|due| due <= at)
     }
 
-    /// Evaluates convergence just before the first event after the quiet period is applied. Returns `None` if the evaluation is
+    /// Evaluates convergence at the end of a quiet period, before the next event is applied. Returns `None` if the evaluation is
     /// postponed or progress is not guaranteed.
     pub(in crate::check) fn examine(&mut self, state: &SharedState, now: Instant) -> Option<Examined> {
         self.due = None;

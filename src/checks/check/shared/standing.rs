@@ -20,8 +20,8 @@ impl PartitionLedger {
         self.brokers_where(|copy| copy.is_suspect)
     }
 
-    /// Returns the replicas whose disks lost data in `epoch` or a later epoch. A broker that belatedly becomes the leader of
-    /// `epoch` receives an ISR from before the loss, regardless of later controller decisions.
+    /// Returns the replicas whose disks lost data in `epoch` or a later epoch. A lagging broker that becomes the leader of `epoch`
+    /// receives an ISR from before the loss, regardless of later controller decisions.
     pub(in crate::check) fn lost_since(&self, epoch: LeaderEpoch) -> BrokerSet {
         self.brokers_where(|copy| copy.lost_in.is_some_and(|lost_in| lost_in >= epoch))
     }
@@ -31,7 +31,7 @@ impl PartitionLedger {
         copies.filter_map(|copy| if let ProcessId::Broker(broker) = copy.process { Some(broker) } else { None }).collect()
     }
 
-    /// Records that all eligible replicas shut down uncleanly.
+    /// Notes that all eligible replicas shut down uncleanly.
     pub(in crate::check) fn lose_candidates(&mut self) {
         self.is_beyond_promise = true;
     }

@@ -11,10 +11,10 @@
 //! As a result, a consumer ends up with the latest value of every key regardless of its starting offset, and this remains true
 //! after a leader change. The log cleaner must not remove any record from a topic that is not compacted.
 //!
-//! The check fails at a `SegmentCleaned` event that removes any other record or sets too early a delete horizon, and at a
-//! `LogRecovered` event that completes such a cleaning. The check also fails at a `BecameLeader` event if the new leader has all
-//! uncompacted committed records, but its latest value for some key is outdated or deleted. This happens when the newer record was
-//! compacted on all other replicas before the new leader fetched it. No other check detects these errors.
+//! The check fails at a `SegmentCleaned` event that removes any other record or sets a delete horizon that is too early. It also
+//! fails at a `LogRecovered` event that completes such a cleaning. The check also fails at a `BecameLeader` event if the new leader
+//! has all uncompacted committed records, but its latest value for some key is outdated or deleted. This happens when the newer
+//! record was compacted on all other replicas before the new leader fetched it. No other check detects these errors.
 //!
 //! The check does not model `min.compaction.lag.ms`, which protects recent records, or `max.compaction.lag.ms`, which sets a
 //! deadline for cleaning.
@@ -39,7 +39,7 @@ use tribunal_model::time::{Duration, Timestamp};
 struct Cleaned {
     /// The wall-clock time at which the current log cleaner pass started.
     began: Option<Timestamp>,
-    /// The end offset and start time of each log cleaner pass that reached a higher offset than all earlier passes.
+    /// The end offset and start time of each log cleaner pass that went further than all earlier passes.
     passes: Vec<(Offset, Timestamp)>,
 }
 
@@ -65,8 +65,8 @@ impl CleaningBasis {
     /// configuration is unknown.
     fn of(ctx: CheckContext<'_>, shared: Shared<'_>, partition: TopicPartition) -> Option<Self> {
         let process = ctx.event.process;
-        // Until the broker has applied a configuration change, it may use either the old or the new configuration, so the check
-        // uses the shortest retention.
+        // Until the broker has applied a configuration change, it may use either the old or the new configuration. The check
+        // therefore uses the shortest retention.
         let rules = shared.keeping.rules.of(partition.topic, shared.live.applied(process));
         let delete_retention = rules.map(|config| config.delete_retention).min()?;
         Some(Self { process, wall: shared.keeping.clocks.wall(process, ctx.event.at), delete_retention })
@@ -102,7 +102,7 @@ impl CompactionContract {
         }
     }
 
-    /// Handles a replica's log being truncated to `to` or reset at that offset.
+    /// Handles a truncation or reset of a replica's log at offset `to`.
     fn cut(&mut self, process: ProcessId, partition: TopicPartition, to: Offset) {
         if let Some(stale) = self.stale.get_mut(&(process, partition)) {
             stale.cut(to);
@@ -112,7 +112,7 @@ impl CompactionContract {
         }
     }
 
-    /// Records that a log cleaner pass finished at offset `end`.
+    /// Notes that a log cleaner pass finished at offset `end`.
     fn end(&mut self, process: ProcessId, partition: TopicPartition, end: Offset) {
         let Some(log) = self.logs.get_mut(&(process, partition)) else { return };
         // A tombstone's retention period starts with the first cleaning that reaches the tombstone (KIP-534). Later cleanings do

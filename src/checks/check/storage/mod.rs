@@ -1,4 +1,4 @@
-//! Checks for time-based retention, size-based retention and log compaction.
+//! The checks that cover time-based retention, size-based retention and log compaction.
 //!
 //! The `rules` module tracks topic configurations, and the `clocks` module tracks the brokers' wall clocks. The `shelf` module
 //! tracks the segments of each log, and the `chains` module links committed records that have the same key.
@@ -29,7 +29,7 @@ use tribunal_model::sorted::{SortedMap, SortedSet};
 pub(super) struct Keeping {
     rules: ConfigHistories,
     clocks: Clocks,
-    /// The topics that are or were compacted.
+    /// The topics that have ever had compaction enabled.
     compacted: SortedSet<TopicId>,
     /// The committed records of the compacted topics, linked by key.
     chains: SortedMap<TopicPartition, Chains>,
@@ -64,7 +64,7 @@ impl Keeping {
         usize::try_from(self.rules.now(topic)?.min_insync_replicas).ok()
     }
 
-    /// Returns whether a topic is or ever was compacted.
+    /// Returns whether a topic has ever had compaction enabled.
     pub(super) fn was_compacted(&self, topic: TopicId) -> bool {
         self.compacted.contains(&topic)
     }

@@ -2,7 +2,7 @@
 //!
 //! The `retention-contract` check scans the logs four times in each interval of length `patience`.
 //!
-//! Invariant: the time that a segment has waited for deletion is measured from the scan that first finds the segment eligible. The
+//! Invariant: a segment's wait for deletion is measured from the first scan that finds it eligible. The
 //! measurement restarts when the broker restarts or is paused, or when its clock or the configuration changes.
 
 use tribunal_model::sorted::SortedMap;
@@ -30,12 +30,12 @@ impl Overdue {
         now >= self.next_look
     }
 
-    /// Records that the logs were scanned, and schedules the next scan.
+    /// Notes that the logs were scanned, and schedules the next scan.
     pub(super) fn look(&mut self, now: Instant) {
         self.next_look = now.plus(Duration(self.patience.0 / 4));
     }
 
-    /// Records that the log's oldest segment, which starts at `base`, is eligible for deletion. Returns the time at which the
+    /// Notes that the log's oldest segment, which starts at `base`, is eligible for deletion. Returns the time at which the
     /// segment was first found eligible.
     pub(super) fn due_since(&mut self, process: ProcessId, partition: TopicPartition, base: Offset, now: Instant) -> Instant {
         let (known, since) = self.due.entry((process, partition)).or_insert((base, now));

@@ -10,9 +10,8 @@
 //! The check discards the values that a consumer has read whenever the consumer's position is set: at startup, after a seek or an
 //! offset reset, or when the partition changes owner. The consumer does not have to read the records before that position.
 //!
-//! Invariant: a key is stale if the consumer did not read the key's latest record below its position. The exception is a key for
-//! which both the missed record and the last record that the consumer read are tombstones. Tracking has no cost until the consumer
-//! skips a record.
+//! Invariant: a key is stale if the consumer did not read the key's latest record below its position. However, the key is not stale
+//! if the missed record and the last consumed record are both tombstones. Tracking has no cost until the consumer skips a record.
 //!
 //! The check is not exercised if no consumer reached the end of a compacted topic.
 
@@ -29,7 +28,7 @@ use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::{ClientFact, Fact, PollFacts};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 
-/// The state of a key whose latest record the consumer missed.
+/// The state of a key after the consumer missed its latest record.
 #[derive(Clone, Copy, Debug)]
 struct MissedRecord {
     /// The offset of the last record that the consumer read for the key, or `None` if it read no such record.

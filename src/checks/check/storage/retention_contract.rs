@@ -15,7 +15,7 @@
 //! eligible segment has missed the deadline. No other check detects these errors.
 //!
 //! Segments that are deleted too early or too late in true simulated time are reported but are not violations. In Kafka, a fast
-//! clock deletes recent records, and a future timestamp keeps old records.
+//! clock causes recent records to be deleted, and a future timestamp causes old records to be kept.
 //!
 //! Even when retention uses file modification times (`retention-by-record-time = off`), the check uses record timestamps.
 //! Compaction may have removed a segment's newest record, so the check uses the age that the broker reports for compacted segments.
@@ -85,7 +85,7 @@ impl RetentionContract {
         found.timing(ctx, kept, self.overdue.patience)
     }
 
-    /// Checks whether the oldest segment of any log on a running broker has missed its deletion deadline.
+    /// Checks each log on the running brokers for an oldest segment that is overdue for deletion.
     fn look(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         let keeping = &shared.keeping;
         // A broker that has not received its replica assignment has no high watermark and deletes nothing.

@@ -1,8 +1,8 @@
 //! Tracks each topic's configuration history and the versions that a broker may be using.
 //!
 //! The event for a configuration change is emitted when the change is committed, but a broker uses the change only after applying
-//! that part of the metadata log. Until the broker has applied more metadata than was committed at the time of the event, it may
-//! use either the old or the new version.
+//! that part of the metadata log. The broker may use either version until it has applied metadata that was committed after the
+//! event.
 //!
 //! Invariant: old versions are never discarded, because a broker may be disconnected forever. Callers pass the metadata offset that
 //! the broker has applied.
@@ -18,7 +18,7 @@ use tribunal_model::ids::{Offset, TopicId};
 /// The resource name for cluster-wide broker settings.
 const CLUSTER: &str = "cluster";
 
-/// A version of a topic's configuration, with the metadata offset after which brokers are certain to use that version.
+/// A version of a topic's configuration, and the metadata offset by which it has definitely taken effect.
 #[derive(Clone, Debug)]
 struct ConfigVersion {
     config: TopicConfig,

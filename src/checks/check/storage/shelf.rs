@@ -12,8 +12,8 @@ use tribunal_model::event::{BatchFacts, CleanedFacts, RecoveryFacts};
 use tribunal_model::ids::Offset;
 use tribunal_model::time::{Instant, Timestamp};
 
-/// A range of offsets whose size and age are tracked as a unit. A range is either a record batch or the result of compacting
-/// adjacent segments.
+/// A range of offsets that is tracked as a unit, with one size and one age. A range is either a record batch or the result of
+/// compacting adjacent segments.
 #[derive(Clone, Copy, Debug)]
 struct StoredRange {
     base: Offset,
@@ -90,7 +90,7 @@ impl Shelf {
         self.begin_with_first_batch();
     }
 
-    /// Resets the log to an empty log.
+    /// Resets the log to empty.
     pub(super) fn restart(&mut self) {
         *self = Self::default();
     }

@@ -1,4 +1,4 @@
-//! Tracks the keys for which one replica's log has an outdated value. A key becomes stale when compaction removes the newer record
+//! Tracks the keys that have an outdated value in one replica's log. A key becomes stale when compaction removes the newer record
 //! on other replicas before this replica fetches it.
 //!
 //! Invariant: a key is listed if its latest record is missing from the log and the log has an earlier record with that key, unless

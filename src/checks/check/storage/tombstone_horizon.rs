@@ -3,7 +3,7 @@
 //! The first cleaning that retains a tombstone writes the delete horizon into the tombstone's batch (KIP-534). If every cleaning
 //! moved the horizon, tombstones would remain for as long as the log had records to clean (KAFKA-8522).
 //!
-//! The check fails at a `SegmentCleaned` event that sets a horizon on a batch that already has a horizon.
+//! The check fails at a `SegmentCleaned` event that sets a batch's horizon a second time.
 //!
 //! The check is not exercised if no delete horizon was set.
 

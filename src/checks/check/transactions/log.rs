@@ -86,7 +86,7 @@ impl CopyTransactions {
         kept.into_iter().filter_map(|(base, written)| self.apply(base, written)).collect()
     }
 
-    /// Records that a leader appended a batch.
+    /// Notes that a leader appended a batch.
     pub(in super::super) fn append(&mut self, batch: &BatchFacts) {
         self.epoch = self.epoch.max(batch.leader_epoch);
         self.last = Some(((batch.base, batch.last), batch.leader_epoch));

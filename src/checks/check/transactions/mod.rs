@@ -59,7 +59,7 @@ impl CoordinatedIds {
         self.ids.is_empty()
     }
 
-    /// Returns the transactions whose outcome is decided but whose markers are not all written, together with their coordinators.
+    /// Returns the decided transactions that are still missing markers, together with their coordinators.
     pub(super) fn prepared(&self) -> impl Iterator<Item = (ProcessId, &TransactionalId, TransactionState)> {
         let prepared = self.ids.iter().filter(|(_, (_, now))| now.state.is_prepared());
         prepared.map(|(id, (coordinator, now))| (*coordinator, id, now.state))

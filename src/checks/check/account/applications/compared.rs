@@ -13,8 +13,7 @@ const NAMED: usize = 3;
 /// The latest value for each key.
 pub type Contents = BTreeMap<Vec<u8>, Vec<u8>>;
 
-/// The result of comparing an input topic with an output topic. Each list holds record names in the order in which the records were
-/// sent.
+/// The result of comparing an input topic with an output topic. Each list holds record names in send order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Compared {
     /// The number of records in the input topic.
@@ -36,12 +35,12 @@ pub struct TopicRecords(BTreeMap<Vec<u8>, Named>);
 #[derive(Clone, Copy, Debug)]
 struct Named {
     count: u64,
-    /// The position of the first of these records in the order of all sends.
+    /// The earliest position of any of these records in the overall send order.
     number: u64,
     has_key: bool,
 }
 
-/// A key that occurs a different number of times in an input topic than in its output topic. For records without a key, the value
+/// A key whose record count differs between an input topic and its output topic. For records without a key, the value
 /// is used instead.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mismatch {

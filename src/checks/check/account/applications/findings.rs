@@ -22,19 +22,19 @@ pub struct Findings {
     pub written: u64,
     /// The number of consumer groups that received an assignment.
     pub groups: usize,
-    /// The acknowledged records that no broker has anymore, by partition, with the causes of the loss.
+    /// The acknowledged records that are no longer on any broker, grouped by partition, and the causes of their loss.
     pub lost: BTreeMap<String, Missing>,
     /// The number of records that are stored more often than they were sent, by partition. A producer's retry does not count as
     /// another send.
     pub doubled: BTreeMap<String, u64>,
-    /// The number of records that are stored after a record that the same producer sent later, by partition.
+    /// The number of reordered records in each partition. A reordered record is stored after a later send from the same producer.
     pub disorder: BTreeMap<String, u64>,
     /// The number of keys that have records in several partitions, by topic. Kafka does not preserve the order of such a key's
     /// records.
     pub scattered: BTreeMap<String, u64>,
     /// The number of unread records, by consumer group and partition.
     pub unread: BTreeMap<(String, String), u64>,
-    /// The consumer groups that could be checked only in part, each with the reason.
+    /// The consumer groups that could be only partially checked, and the reason for each.
     pub unjudged: BTreeMap<String, &'static str>,
     /// The longest time between a record becoming readable and its offset being committed, by consumer group.
     pub slowest: BTreeMap<String, Duration>,
@@ -145,8 +145,8 @@ impl Applications {
         }
     }
 
-    /// Counts the stored records and the records that are stored more often than they were sent. The duplicates of a record without
-    /// a key may be in different partitions.
+    /// Counts the stored records and the duplicates, which are records stored more often than they were sent. The duplicates of a
+    /// record without a key may be in different partitions.
     fn count_copies(&self, names: &Names, findings: &mut Findings) {
         let (state, Some(sends)) = (self.checks.state(), self.history()) else { return };
         let mut copies = BTreeMap::<(TopicId, Digest), usize>::new();
@@ -166,7 +166,7 @@ impl Applications {
         }
     }
 
-    /// Returns the application records that are or were visible to consumers of a partition, in offset order.
+    /// Returns a partition's application records that have ever been visible to consumers, in offset order.
     pub(super) fn stored(&self, partition: TopicPartition) -> impl Iterator<Item = &SentContent> {
         let state = self.checks.state();
         let visible = visible(&self.checks, partition, Offset::ZERO..state.committed_end(partition));

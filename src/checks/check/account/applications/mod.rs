@@ -77,7 +77,7 @@ impl Applications {
         self.clients.insert(client, name.to_owned());
     }
 
-    /// Records that the command under test has exited. Faults that fire afterward cannot affect the application.
+    /// Notes that the command under test has exited. Faults that fire afterward cannot affect the application.
     pub fn end(&mut self) {
         self.has_ended = true;
     }

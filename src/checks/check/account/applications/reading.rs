@@ -1,8 +1,8 @@
 //! Tracks how far each consumer group has read and how long records waited before the group committed them.
 //!
-//! Invariant: a group is evaluated only against what its settings guarantee. If a group starts at the end of its partitions
-//! (`auto.offset.reset=latest`), records before its first commit do not count as unread. If a group assigns partitions manually
-//! (`assign`), it may skip any records.
+//! Invariant: a group is checked only against the guarantees that its settings provide. If a group starts at the end of its
+//! partitions (`auto.offset.reset=latest`), records before its first commit do not count as unread. If a group assigns partitions
+//! manually (`assign`), it may skip any records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,8 +17,8 @@ pub(super) struct Reading {
     assigned: BTreeMap<GroupId, BTreeSet<TopicPartition>>,
     /// The times at which each partition's high watermark reached each offset.
     ends: BTreeMap<TopicPartition, Vec<(Offset, Instant)>>,
-    /// The time of each group's first assignment. For records that were written before the assignment, the waiting time is measured
-    /// from this time.
+    /// The time of each group's first assignment. For records that were written before the assignment, the wait is measured from
+    /// the assignment.
     began: BTreeMap<GroupId, Instant>,
     longest: BTreeMap<GroupId, Duration>,
     /// The groups that each `client.id` has joined.
@@ -47,7 +47,7 @@ impl Reading {
         self.began.entry(group.clone()).or_insert(at);
     }
 
-    /// Records a client's fetch from a partition. `skips_records` returns whether any records precede the fetch offset.
+    /// Tracks a client's fetch from a partition. `skips_records` returns whether any records precede the fetch offset.
     pub(super) fn fetched(
         &mut self,
         (client, name): (ProcessId, &str),
@@ -69,7 +69,7 @@ impl Reading {
         self.committed.get(&(group.clone(), partition)).copied()
     }
 
-    /// Records a group's offset commit. `oldest` is the offset of the first record that the group had not committed before.
+    /// Tracks a group's offset commit. `oldest` is the offset of the first record that the group had not committed before.
     pub(super) fn committed(
         &mut self,
         group: &GroupId,
@@ -94,7 +94,8 @@ impl Reading {
         Some(at.since(stored.max(*began)))
     }
 
-    /// Returns the longest time that any record waited for its offset to be committed, for each group that has committed an offset.
+    /// Returns, for each group, the longest time that a record waited for its offset to be committed. Groups without a commit are
+    /// omitted.
     pub(super) fn longest(&self) -> impl Iterator<Item = (&GroupId, Duration)> {
         self.longest.iter().map(|(group, longest)| (group, *longest))
     }
@@ -109,7 +110,7 @@ impl Reading {
         self.committed_before(group, partition).or_else(|| (!self.live.contains(group)).then_some(Offset::ZERO))
     }
 
-    /// Returns the groups that can be checked only in part, each with the reason.
+    /// Returns the groups that can be only partially checked, and the reason for each.
     pub(super) fn unjudged(&self) -> BTreeMap<String, &'static str> {
         let live =
             self.live.iter().map(|group| (group, "records before its first commit, because it started at the end of the log"));

@@ -45,7 +45,7 @@ impl PartitionLedger {
         self.highest_start = self.highest_start.max(new);
     }
 
-    /// Records that a replica's log cleaner removed the record at `offset`. If the record was committed, it still counts as
+    /// Notes that a replica's log cleaner removed the record at `offset`. If the record was committed, it still counts as
     /// present.
     pub(in crate::check) fn clean(&mut self, process: ProcessId, offset: Offset) {
         self.copy_mut(process).gaps.insert(offset);

@@ -93,7 +93,7 @@ impl Ledger {
         }
     }
 
-    /// Records that a node's log directories may be missing from its disk, and that the directories of deleted logs may still
+    /// Notes that a node's log directories may be missing from its disk, and that the directories of deleted logs may still
     /// exist.
     pub(in crate::check) fn doubt_folders(&mut self, process: ProcessId) {
         for ledger in self.partitions.iter_mut().filter(|ledger| ledger.copy(process).is_some()) {
@@ -119,7 +119,7 @@ impl Ledger {
         }
     }
 
-    /// Records that a broker has re-registered, after which no ISR proposal for its old incarnation can succeed.
+    /// Notes that a broker has re-registered, after which no ISR proposal for its old incarnation can succeed.
     pub(in crate::check) fn note_registration(&mut self, broker: BrokerId) {
         for ledger in &mut self.partitions {
             let is_named = ledger.candidates().contains(broker);
@@ -151,13 +151,14 @@ pub(in crate::check) struct PartitionLedger {
     /// another leader.
     pub(in crate::check) newest_leader: Option<(ProcessId, LeaderEpoch)>,
     newest_epoch: LeaderEpoch,
-    /// The smallest replication factor in the current leader epoch. The leader may not know about an increase yet.
+    /// The smallest replication factor in the current leader epoch. The leader may not know yet that the replication factor has
+    /// increased.
     pub(in crate::check) least_replicas: usize,
     /// Whether the partition's topic was deleted.
     pub(in crate::check) is_deleted: bool,
     /// Whether every eligible replica shut down uncleanly (KIP-966), in which case records may be lost.
     pub(in crate::check) is_beyond_promise: bool,
-    /// Records committed before this epoch may be lost because every eligible replica shut down uncleanly.
+    /// Any records committed before this epoch may be lost because every eligible replica shut down uncleanly.
     pub(in crate::check) given_up_before: LeaderEpoch,
     /// Recent values of the leader's log end offset.
     pub(in crate::check) pace: CommitPace,
@@ -236,7 +237,8 @@ impl PartitionLedger {
         entry_at(&self.trunk, offset)
     }
 
-    /// Returns whether the committed log has an earlier copy of the record that no replica has deleted or compacted.
+    /// Returns whether the committed log has an earlier copy of the record. Copies that any replica has deleted or compacted do not
+    /// count.
     pub(in crate::check) fn has_before(&self, offset: Offset, digest: Digest) -> bool {
         let is_it = |at: Offset| self.committed(at).is_some_and(|entry| entry.digest == digest) && !self.cleaned.contains(at);
         (self.highest_start.0..offset.0).map(Offset).any(is_it)
@@ -293,9 +295,9 @@ impl PartitionLedger {
         copy.entry_before_loss(&self.trunk, offset)
     }
 
-    /// Returns whether a replica has all committed records that retention has not deleted on any replica. A follower may diverge
-    /// below the leader's log start offset, because the leader no longer has the epochs for that range. The follower deletes those
-    /// records when it receives the next fetch response.
+    /// Returns whether a replica has all committed records, except those that retention has deleted on some replica. A follower may
+    /// diverge below the leader's log start offset, because the leader no longer has the epochs for that range. The follower
+    /// deletes those records when it receives the next fetch response.
     pub(in crate::check) fn holds_all_committed(&self, copy: &LogCopy) -> bool {
         let end = self.committed_end();
         copy.agreed() >= end
@@ -305,7 +307,7 @@ impl PartitionLedger {
             }
     }
 
-    /// Returns the first offset below `end` at which the log `one` has a record that the log `other` lacks.
+    /// Compares two logs below `end`. Returns the offset of the first record that is in the first log but not in the second.
     pub(in crate::check) fn first_difference(&self, one: &LogCopy, other: &LogCopy, end: Offset) -> Option<Offset> {
         if one.agreed().min(other.agreed()) >= end {
             return None;
@@ -330,7 +332,7 @@ impl PartitionLedger {
         self.copies.iter().find(has).map(|copy| copy.process)
     }
 
-    /// Records that the leader of `epoch` has committed all offsets below `to`.
+    /// Notes that the leader of `epoch` has committed all offsets below `to`.
     pub(in crate::check) fn advance_committed(&mut self, process: ProcessId, epoch: LeaderEpoch, to: Offset) -> CommitAdvance {
         let from = self.committed_end();
         let mut commit = CommitAdvance { from, to: from, differs_at: None };
@@ -360,7 +362,7 @@ impl PartitionLedger {
         commit
     }
 
-    /// Records that a broker acts as the leader. Returns false if a newer epoch already exists.
+    /// Marks a broker as the acting leader. Returns false if a newer epoch already exists.
     pub(in crate::check) fn become_leader(&mut self, process: ProcessId, epoch: LeaderEpoch, high_watermark: Offset) -> bool {
         let excused = self.suspects().union(self.lost_since(epoch));
         let copy = self.copy_mut(process);
@@ -385,7 +387,7 @@ impl PartitionLedger {
         copy.led = Some((epoch, new));
     }
 
-    /// Records that a process is no longer the leader of this partition.
+    /// Notes that a process is no longer the leader of this partition.
     pub(in crate::check) fn forget_role(&mut self, process: ProcessId) {
         if let Some(copy) = self.existing_copy_mut(process) {
             copy.leads = None;
@@ -398,9 +400,9 @@ impl PartitionLedger {
         let (before, after) = (self.candidates(), facts.isr.union(facts.elr));
         for copy in &mut self.copies {
             let ProcessId::Broker(broker) = copy.process else { continue };
-            // A replica that has left the ISR and the eligible leader replicas is no longer exempt from checks, because it can
-            // rejoin only with all committed records. If the replica was already outside both sets, it stays exempt until its
-            // broker re-registers (KIP-903). Until then, an ISR proposal from before the data loss can still add the replica.
+            // A replica loses its exemption once it has left the ISR and the eligible leader replicas, because it needs all
+            // committed records to rejoin. If the replica was already outside both sets, it stays exempt until its broker
+            // re-registers (KIP-903). Until then, an ISR proposal from before the data loss can still add the replica.
             let is_released = !after.contains(broker) && (before.contains(broker) || copy.has_registered);
             copy.is_suspect &= !is_released;
         }
@@ -433,7 +435,7 @@ impl PartitionLedger {
         self.trunk = trunk;
     }
 
-    /// Records that a replica's disk lost or corrupted data in this log. The replica is exempt from checks until it has left the
+    /// Notes that a replica's disk lost or corrupted data in this log. The replica is exempt from checks until it has left the
     /// ISR.
     pub(in crate::check) fn suspect(&mut self, process: ProcessId, disk: DiskState) {
         let copy = self.copy_mut(process);
@@ -445,7 +447,7 @@ impl PartitionLedger {
     }
 
     /// Allows leaders to treat this replica as in sync until they learn of its data loss. The exemption covers current leaders and
-    /// brokers that have been elected but do not know it yet.
+    /// brokers that have not yet learned of their election.
     fn excuse(&mut self, process: ProcessId) {
         let ProcessId::Broker(broker) = process else { return };
         let epoch = self.facts.as_ref().map_or(self.newest_epoch, |facts| facts.epoch);

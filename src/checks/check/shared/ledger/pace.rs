@@ -17,7 +17,7 @@ pub(in crate::check) struct CommitPace {
 }
 
 impl CommitPace {
-    /// Records that the log ended at `end` just before an append at time `at`.
+    /// Notes that the log ended at `end` just before an append at time `at`.
     pub(in crate::check) fn note(&mut self, at: Instant, end: Offset) {
         if at.since(self.since) >= WHILE {
             *self = Self { since: at, recent: end, older: self.recent };

@@ -1,4 +1,4 @@
-//! The representation of a record that the checks use to compare logs.
+//! The record representation that the checks use to compare logs.
 //!
 //! Invariant: two entries are equal if they hold the same record and are preceded by the same log.
 
@@ -51,13 +51,13 @@ impl ComparedRecord {
         }
     }
 
-    /// Returns a copy of this entry with its `chain` digest recomputed for a preceding log whose digest is `chain`.
+    /// Returns a copy of this entry with a recomputed log digest. `chain` is the digest of the preceding log.
     pub(super) fn following(self, chain: u64) -> Self {
         let after = Self::unknown(chain, self.epoch, self.digest);
         Self { chain: after.chain, ..self }
     }
 
-    /// Creates an entry for a record of which only the epoch and digest are known.
+    /// Creates an entry when only a record's epoch and digest are known.
     pub(super) fn unknown(chain: u64, epoch: LeaderEpoch, digest: Digest) -> Self {
         let word = chain.rotate_left(23) ^ digest.0 ^ u64::from(epoch.0).wrapping_mul(0xD6E8_FEB8_6659_FD93);
         let word = (word ^ (word >> 32)).wrapping_mul(0x9E37_79B9_7F4A_7C15);

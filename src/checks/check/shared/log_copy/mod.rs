@@ -6,9 +6,9 @@
 //! Invariant: if the committed log extends past `agreed`, the first entry of the tail differs from the committed record. Each
 //! entry's `chain` is a digest of the whole log up to that entry, so two logs can be compared at a single offset.
 //!
-//! Compacted records still count as present, whether they were removed on this replica or on the leader that it fetched from. If an
-//! offset is missing within or between batches and some replica's log cleaner removed it, the committed record takes its place.
-//! `gaps` lists these offsets.
+//! Compacted records still count as present, whether they were removed on this replica or on the leader that it fetched from. If
+//! any replica's log cleaner has left a gap within or between batches, the gap is filled from the committed log. `gaps` lists these
+//! offsets.
 
 mod entry;
 mod read_back;
@@ -63,8 +63,7 @@ pub(in crate::check) struct LogCopy {
     pub(in crate::check) process: ProcessId,
     /// The log start offset.
     pub(in crate::check) start: Offset,
-    /// The offset below which records are not compared, because the log start offset of this replica or of its leader has passed
-    /// them.
+    /// The first offset that is compared. Earlier records are below the log start offset of this replica or its leader.
     pub(in crate::check) outgrown: Offset,
 
     /// The replica's local high watermark.
@@ -75,7 +74,8 @@ pub(in crate::check) struct LogCopy {
     pub(in crate::check) leads: Option<LeaderEpoch>,
     /// The last epoch in which the replica was the leader, and its high watermark in that epoch.
     pub(in crate::check) led: Option<(LeaderEpoch, Offset)>,
-    /// Whether the replica is exempt from checks because its disk lost data while it may still be in the committed ISR.
+    /// Whether the replica is exempt from checks. A replica is exempt if its disk lost data and it may still be in the committed
+    /// ISR.
     pub(in crate::check) is_suspect: bool,
     /// Whether the broker has re-registered since its disk lost data.
     pub(in crate::check) has_registered: bool,
@@ -95,7 +95,7 @@ pub(in crate::check) struct LogCopy {
     pub(in crate::check) cache: EpochModel,
     /// The worst disk fault that has affected this log since the last recovery.
     pub(in crate::check) disk: DiskState,
-    /// The offsets whose records a log cleaner removed but that still count as present.
+    /// The offsets of records that were removed by compaction but still count as present.
     pub(in crate::check) gaps: Ranges,
     /// The end offset (exclusive) of the range that the log cleaner is currently cleaning. The cleaner may already have removed
     /// records that no event has reported.
@@ -296,7 +296,7 @@ impl LogCopy {
     }
 
     /// Moves the log start offset to `start`. The log is reset if it ends before `start`. An empty log is also reset if `start` is
-    /// lower than its current start, which happens when the log started in the middle of a batch and then receives the whole batch.
+    /// lower than its current start. This happens when the log starts in the middle of a batch and then receives the whole batch.
     pub(in crate::check) fn advance_start(&mut self, trunk: &[ComparedRecord], start: Offset) {
         if start > self.end() || (start < self.start && self.start == self.end()) {
             self.restart(start);
@@ -328,7 +328,7 @@ impl LogCopy {
         }
     }
 
-    /// Returns the entries in `tail` from offset `from` up to offset `to` (exclusive).
+    /// Returns the entries in `tail` whose offsets are in the range `from..to`.
     pub(in crate::check) fn own_entries(&self, from: Offset, to: Offset) -> impl Iterator<Item = ComparedRecord> {
         let skip = usize::try_from(from.since(self.agreed)).unwrap_or(usize::MAX);
         let take = usize::try_from(to.since(from)).unwrap_or(usize::MAX);

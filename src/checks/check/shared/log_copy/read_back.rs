@@ -1,7 +1,7 @@
 //! Rebuilds a replica's log after recovery from disk.
 //!
 //! Invariant: an offset that is missing in the middle of the log still counts as present if the log cleaner may have removed it.
-//! Records that were below the log start offset stay excluded, regardless of the start offset in the last checkpoint.
+//! Any records that were below the log start offset stay excluded, regardless of the start offset in the last checkpoint.
 
 use super::{ComparedRecord, DiskState, EpochModel, LogCopy, entry_at};
 use tribunal_model::event::RecoveryFacts;

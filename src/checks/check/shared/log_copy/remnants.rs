@@ -9,7 +9,7 @@ use super::entry::{ComparedRecord, entry_at};
 use crate::check::shared::ranges::Ranges;
 use tribunal_model::ids::Offset;
 
-/// Records that a replica has truncated, deleted or lost, and that log recovery may find on its disk again.
+/// The records that a replica has truncated, deleted or lost. Log recovery may still find these records on disk.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Remnants {
     /// The records that the last truncation removed. The list is cleared by the next append.
@@ -38,7 +38,7 @@ impl Remnants {
         self.deleted.take().is_some()
     }
 
-    /// Returns the record at `offset` that the last truncation or the deletion removed. `end` is the current log end offset.
+    /// Returns the record that was at `offset` before the log was last truncated or deleted. `end` is the current log end offset.
     pub(super) fn entry(&self, end: Offset, offset: Offset) -> Option<ComparedRecord> {
         let (base, entries) = match &self.deleted {
             Some((start, entries)) => (*start, entries),

@@ -10,7 +10,8 @@ use tribunal_model::ids::{ProcessId, TopicPartition};
 
 impl SharedState {
     pub(super) fn apply_network(&mut self, event: &Event, fact: &NetworkFact) {
-        // A broker stores a duplicated request twice unless the producer's sequence numbers identify it as a duplicate (KIP-98).
+        // If a request is delivered twice, the broker stores its records twice unless sequence numbers reveal the duplicate
+        // (KIP-98).
         if let (NetworkFact::MessageDuplicated { .. }, ProcessId::Client(_)) = (fact, event.process)
             && !self.promises.idempotent.contains(&event.process)
         {

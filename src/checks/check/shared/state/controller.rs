@@ -63,7 +63,7 @@ impl SharedState {
         }
         let before = ledger.facts.clone();
         ledger.change(Arc::clone(now));
-        // Record that every eligible replica shut down uncleanly before notifying the checks, so that they do not report the loss
+        // Before notifying the checks, note that every eligible replica shut down uncleanly. Otherwise, they would report the loss
         // as a violation.
         if before.as_ref().is_some_and(|before| is_beyond_promise(before, now, self.unclean_shutdowns)) {
             ledger.lose_candidates();

@@ -79,8 +79,8 @@ impl Listeners<'_> {
     }
 }
 
-/// How long members that use the consumer protocol may keep reading a recreated topic because they identify it by name. This time
-/// covers the members' next heartbeats and the commits that follow.
+/// The grace period during which consumer protocol members may keep reading a recreated topic, which they identify by name. This
+/// interval covers the members' next heartbeats and the commits that follow.
 const BY_NAME: Duration = Duration::from_secs(10);
 
 impl SharedState {

@@ -45,8 +45,8 @@ impl SharedState {
             }
             ReplicaFact::IsrAdopted { partition, isr, maximal, partition_epoch, .. } => {
                 let quorum = &mut self.ledger.partition_mut(*partition).copy_mut(event.process).quorum;
-                // A replica that the leader has removed from the ISR can rejoin only with all records, so its data loss no longer
-                // exempts it.
+                // A replica that the leader has removed from the ISR needs all records to rejoin, so it is no longer exempt from
+                // checks.
                 let excused = quorum.excused.iter().filter(|broker| isr.contains(*broker)).collect();
                 (quorum.isr, quorum.maximal, quorum.partition_epoch, quorum.excused) =
                     (*isr, *maximal, Some(*partition_epoch), excused);
