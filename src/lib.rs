@@ -80,8 +80,9 @@
 //! });
 //! ```
 //!
-//! To run a check with many seeds, implement [`CustomCheck`] and pass it to [`Trial::with_check`]. A `CustomCheck` observes each run
-//! as it happens. In addition to the events, a `CustomCheck` can see which records are committed and which replicas have them.
+//! To run a check with many seeds, implement [`CustomCheck`] and pass it to [`Trial::with_check`]. A `CustomCheck` observes each
+//! run while it is in progress. In addition to the events, a `CustomCheck` can see which records are committed and which replicas
+//! have them.
 //!
 //! # Testing your application
 //!
@@ -104,8 +105,8 @@
 //!
 //! # Next steps
 //!
-//! * The `examples/` directory has complete programs. The `lost_records` example finds a seed that loses a record, and the
-//!   `own_check` example finds a crash that makes a service process an order twice.
+//! * The `examples/` directory has complete programs. The `lost_records` example finds a seed that loses a record. The `own_check`
+//!   example finds a crash that makes a service process an order twice.
 //! * [`ScenarioBuilder`] covers the most common scenario settings, and `tribunal book scenario-format` documents all of them.
 //!   [`Scenario::load`] reads a scenario file, and [`Scenario::embedded`] returns a built-in scenario.
 //! * [`CLAIMS`] lists the built-in checks, and [`Fact`] lists the event types.
@@ -128,8 +129,8 @@
 //! alias. Later releases can add events, checks and fields, so use `_` and `..` in patterns.
 //!
 //! **The internal API** consists of the state machines and the simulator: [`broker`], [`controller`], [`coordinator`], [`replica`],
-//! [`raft`], [`log`], [`client`], [`node`], [`context`], [`protocol`] and [`sim::world`]. These modules are public so that you can
-//! read their documentation and so that the `tribunal` command, the exercises and the tests can use them. The internal modules
+//! [`raft`], [`log`], [`client`], [`node`], [`context`], [`protocol`] and [`sim::world`]. These modules are public because the
+//! `tribunal` command, the exercises and the tests use them, and so that you can read their documentation. The internal modules
 //! mirror Apache Kafka, so they change when Kafka changes.
 //!
 //! # Reading the source

@@ -14,11 +14,11 @@ pub struct ClusterText {
     pub(super) tables: String,
     /// The names of the topics in `[[topics]]`.
     pub(super) topics: Vec<String>,
-    /// The names of the cluster's regions, plus the name that a `[line]` table gives to this cluster. Faults refer to these names,
+    /// The names of the cluster's regions, plus the cluster's own name from the `[line]` table. Faults refer to these names,
     /// so external clients cannot use them.
     pub(super) places: Vec<String>,
-    /// The external clients that the regions list, plus the client that represents the applications at the remote end of the
-    /// `[line]`.
+    /// The external clients listed in the regions, plus the client that represents the applications at the remote end of the link
+    /// (`[line]`).
     pub(super) expected: Vec<String>,
     /// The scenario's `[[faults]]` tables as TOML.
     pub(super) faults: String,
@@ -85,8 +85,8 @@ network = { latency = ["1us", "1us"] }
 disk = { write = ["0us", "0us"], read = ["0us", "0us"], sync = ["0us", "0us"] }
 "#;
 
-/// The scenario keys that a session ignores because they do not describe the cluster: the metadata, the expected results and the
-/// clients.
+/// The scenario keys for metadata, expected results and clients. A session ignores these keys because they do not describe the
+/// cluster.
 const LEFT_OUT: [&str; 17] = [
     "name",
     "kind",
@@ -109,7 +109,7 @@ const LEFT_OUT: [&str; 17] = [
 
 impl ClusterText {
     /// Builds the cluster for external clients from a scenario, or uses the default three brokers. The servers' wall clocks start
-    /// at `now`.
+    /// at the time given by `now`.
     ///
     /// Also returns the names of the scenario's clients, which are omitted from the session. Returns an error if the scenario is
     /// invalid.
@@ -141,8 +141,8 @@ impl ClusterText {
         let faults = root.remove("faults");
         let fault_count = faults.as_ref().and_then(toml::Value::as_array).map_or(0, Vec::len);
         let faults = faults.map(|faults| Table::from_iter([("faults".to_owned(), faults)]).to_string()).unwrap_or_default();
-        // A scenario's guarantees normally follow from its producers' settings. The settings of external clients are unknown, so
-        // assume only that records acknowledged with acks=all are durable, which every application relies on.
+        // A scenario's guarantees normally follow from its producers' settings. The settings of external clients are unknown.
+        // Assume only the guarantee that every application relies on: records acknowledged with acks=all are durable.
         add_missing(&mut root, "expect = { holds = [\"acks-all-durable\"] }");
         let line = scenario.and_then(|scenario| scenario.geography.line.as_ref());
         root.extend(line.map(|line| ("line".to_owned(), line_table(line))));

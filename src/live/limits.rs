@@ -5,7 +5,7 @@ use crate::scenario::{BYTES_MAX, DURATION_MAX, ScenarioError};
 use crate::time::{Duration, Instant};
 
 const FAULTS_MAX: usize = 30_000;
-/// The time between the last command that a session accepts and the end of the longest allowed run.
+/// A session stops accepting commands this long before it reaches the maximum duration of a run.
 const FINAL_PAUSE: Duration = Duration::from_millis(2);
 
 /// Returns the time after which the session accepts no more commands.
@@ -29,7 +29,7 @@ pub(super) fn check(script: &SessionScript, at: Instant, entries: &[ScriptEntry]
     Err(mistake(message, Some("save the session and start a new one".to_owned())))
 }
 
-/// Creates an error that the scenario parser cannot detect, because the error depends on the session's state.
+/// Creates an error for a problem that depends on the session's state and is therefore invisible to the scenario parser.
 pub(super) fn mistake(message: String, help: Option<String>) -> ScenarioError {
     let (file, source_text) = ("session".to_owned(), String::new());
     ScenarioError { file, line: 1, column: 1, span: (0, 0), message, help, source_text }

@@ -1,6 +1,6 @@
-//! A live session is a running cluster that accepts commands. `tribunal shell` uses one, and [`outside`] runs one in real time.
+//! A live session is a running cluster that accepts commands. Sessions power `tribunal shell` and, in real time, [`outside`].
 //!
-//! Each command takes effect at the next whole millisecond of simulated time after all earlier events. The simulation then runs
+//! Each command takes effect at the first whole simulated millisecond after the latest event. The simulation then runs
 //! until the command completes. No simulated time passes between commands, and two commands never share a timestamp.
 //!
 //! Invariant: a saved session ([`Live::save`]) is a scenario that produces the same events with the same seed, except for the
@@ -62,7 +62,7 @@ pub struct Live {
     responses: Vec<Response>,
     /// Every record passed to a producer, indexed by the digest of its contents.
     records: BTreeMap<Digest, Arc<SentRecord>>,
-    /// The latest end time of any fault that has a duration.
+    /// The time at which the last fixed-duration fault ends.
     faults_end: Instant,
     /// A reusable buffer for new events.
     events: Vec<LocatedEvent>,
@@ -135,7 +135,7 @@ impl Live {
         if early.is_some() {
             world.keep_inputs(&scenario, seed);
         }
-        // Only a cluster for external clients can have faults at this point.
+        // At startup, only a cluster that serves external clients can have faults.
         let ends = scenario.faults.iter().map(|fault| {
             let begins = match fault.when {
                 When::At(at) => at,
@@ -178,7 +178,7 @@ impl Live {
         Ok(live)
     }
 
-    /// Registers an interrupt flag. When `stop` is set, the current command returns early. The simulation then resumes from there.
+    /// Registers an interrupt flag. When `stop` is set, the current command returns early. The simulation can resume at that point.
     pub fn stop_by(&mut self, stop: Arc<AtomicBool>) {
         self.stop = stop;
     }
@@ -268,7 +268,7 @@ impl Live {
         client.map_or_else(|| process.to_string(), str::to_owned)
     }
 
-    /// Returns whether the named process is up. Returns `None` if no process has that name or if `name` is a role.
+    /// Returns whether the named process is up. Returns `None` if `name` is unknown or refers to a role.
     #[must_use]
     pub fn is_named_up(&self, name: &str) -> Option<bool> {
         self.world.processes().find(|(process, _)| self.name_of(*process) == name).map(|(_, is_up)| is_up)
@@ -311,7 +311,7 @@ impl Live {
     pub fn order(&mut self, command: &str) -> Result<Answer, ScenarioError> {
         self.responses.clear();
         self.execute(vec![ScriptEntry::Admin(command.to_owned())])?;
-        // Responses to earlier, interrupted commands arrive first.
+        // Any responses to previously interrupted commands arrive first.
         let mut before = self.unanswered;
         self.unanswered += 1;
         let mut answered = None;
@@ -357,7 +357,7 @@ impl Live {
         Ok((id, process))
     }
 
-    /// Returns the records and notifications of background consumers, and any cluster changes, that are new since the last call.
+    /// Returns everything new since the last call: background consumers' records and notifications, and any cluster changes.
     pub fn take_news(&mut self) -> Vec<Event> {
         self.members.take_news()
     }
@@ -425,8 +425,8 @@ impl Live {
         true
     }
 
-    /// Runs the simulation until all of the given processes have terminated or `limit` elapses, and returns whether they all
-    /// terminated. A process that terminates and then restarts counts as terminated.
+    /// Runs the simulation until the given processes terminate or `limit` elapses. Returns whether they all terminated. A process
+    /// that terminates and then restarts counts as terminated.
     pub fn wait_for_end(&mut self, processes: &[ProcessId], limit: Duration) -> bool {
         let up = self.world.processes().filter(|(process, is_up)| *is_up && processes.contains(process));
         let mut left: Vec<ProcessId> = up.map(|(process, _)| process).collect();
@@ -459,8 +459,8 @@ impl Live {
         self.run_for(time, |_| false);
     }
 
-    /// Runs the simulation until `is_done` returns true for an event or `limit` elapses, and returns whether a matching event
-    /// occurred. The process that emitted the event first finishes handling its current input.
+    /// Runs the simulation until an event satisfies `is_done` or `limit` elapses. Returns whether such an event occurred. The
+    /// process that emitted the event is allowed to finish its current input.
     pub fn run_for(&mut self, limit: Duration, is_done: impl FnMut(&Event) -> bool) -> bool {
         let until = self.next_command_time().plus(limit);
         self.run_until(until, is_done)
@@ -507,7 +507,7 @@ impl Live {
         true
     }
 
-    /// Processes the simulator's new events. Returns whether `is_done` returned true for any of them.
+    /// Processes the simulator's new events. Returns whether any event satisfied `is_done`.
     fn observe_events(&mut self, is_done: &mut dyn FnMut(&Event) -> bool) -> bool {
         let mut events = std::mem::take(&mut self.events);
         self.world.take_events(&mut events);
@@ -540,7 +540,7 @@ impl Live {
         is_found
     }
 
-    /// Returns the next whole millisecond after all events so far.
+    /// Returns the first whole millisecond after the latest event.
     fn next_command_time(&self) -> Instant {
         Instant((self.now().0 / 1_000 + 1) * 1_000)
     }
@@ -569,7 +569,7 @@ impl Live {
                 self.script.remove_from(at, size);
                 return Ok(None);
             }
-            // The parser rejects a fault that names one process at both ends of a link, but roles can be resolved only now.
+            // The parser rejects a fault that names one process at both ends of a link, but it cannot resolve roles.
             if let Some(process) = scenario.faults.iter().find_map(|fault| self.world.targets().on_both_sides(&fault.action)) {
                 self.script.remove_from(at, size);
                 let message = format!("`{}` is on both sides of the fault", self.name_of(process));

@@ -38,7 +38,7 @@ impl Observed {
     }
 
     /// Returns the members of an ISR in the order that Kafka's controller stores them. The controller starts with the replica order
-    /// and preserves it when removing members. An ISR that a leader proposes is ordered by broker ID instead, because Kafka 4.3.0
+    /// and preserves it when removing members. An ISR proposed by a leader is instead ordered by broker ID, because Kafka 4.3.0
     /// builds the proposal from a `HashSet` of small integers.
     pub(super) fn in_order(&self, partition: TopicPartition, replicas: &[BrokerId], isr: BrokerSet) -> Vec<BrokerId> {
         if self.by_leader.contains(&partition) {

@@ -1,7 +1,7 @@
-//! Sessions with external clients. Real applications connect to such a session, and an external clock controls how fast it runs.
+//! Sessions with external clients. Real applications connect to the session, and an external clock sets its pace.
 //!
 //! Each external client appears in the session's scenario text as a consumer that does nothing. This placeholder gives the client a
-//! name that faults and the trace can use, and keeps client numbers stable in a saved session.
+//! name for use in faults and in the trace. It also keeps each client's `number` stable in a saved session.
 //!
 //! Invariant: simulated time never runs ahead of the [`Gate`]'s clock, except by the few milliseconds that [`Pace::until`] allows.
 
@@ -44,12 +44,12 @@ pub struct Pace {
     pub is_called: bool,
 }
 
-/// The step at which a session ends. Steps are 32-bit numbers, and the remaining range is reserved for events that occur while the
-/// session shuts down.
+/// The step at which a session ends. Step numbers have 32 bits, and the values above this limit are reserved for events that occur
+/// while the session shuts down.
 const STEPS_MAX: Step = Step(u32::MAX - (1 << 20));
 
-/// The number of inputs that the simulator processes between calls to [`Gate::exchange`]. The number is large enough to amortize
-/// the cost of a call, and small enough not to delay responses.
+/// The number of inputs that the simulator processes between calls to [`Gate::exchange`]. The value is large enough to amortize the
+/// cost of a call, but small enough not to delay responses.
 const TURNS_AT_ONCE: u32 = 32;
 
 impl Live {
@@ -134,12 +134,12 @@ impl Live {
         let mut is_found = false;
         let has_late_answers = self.world.has_late_answers();
         for _ in 0..TURNS_AT_ONCE {
-            // The simulation may normally run slightly ahead of the real clock, but doing so now would cut short a response delay
-            // that a fault has just injected.
+            // The simulation is normally allowed to run slightly ahead of the real clock. Here, running ahead would shorten a
+            // response delay that a fault has just injected.
             if !has_late_answers && self.world.has_late_answers() {
                 break;
             }
-            // Advance only as far as there is work to do, so that the simulation is not ahead of the real clock when the next
+            // Do not advance past the last piece of work. Otherwise, the simulation could be ahead of the real clock when the next
             // request arrives. Also stop as soon as a response is ready, so that the response can be sent immediately.
             let Some(next) = self.world.next_time().filter(|next| *next <= end && !self.world.has_arrivals()) else { break };
             let is_idle = !self.take_turn(next);
@@ -154,8 +154,8 @@ impl Live {
     /// Returns the time at which a command will take effect.
     ///
     /// The simulation must advance to a fault's start time before the fault fires. An external client that connects in the meantime
-    /// changes the scenario text. If the session has external clients, this method therefore advances the simulation before the
-    /// fault is added to the text.
+    /// changes the scenario text. In a session with external clients, this method therefore advances the simulation before the
+    /// fault is added to the scenario text.
     pub(super) fn time_for(&mut self, entries: &[ScriptEntry]) -> Instant {
         let has_fault = entries.iter().any(|entry| matches!(entry, ScriptEntry::Fault { .. }));
         while has_fault && self.gate.is_some() && !self.is_over() {
@@ -183,8 +183,8 @@ impl Live {
         self.script.set_topics(topics.collect());
     }
 
-    /// Replaces each `client.id` in a fault's TOML with the client's name in the scenario. A client that has not connected yet is
-    /// assigned a simulated process now, so that the fault can affect the client's first request.
+    /// Replaces each `client.id` in a fault's TOML with the client's name in the scenario. A client that has not yet connected gets
+    /// its simulated process early, so that the fault can affect its first request.
     pub(super) fn with_application_names(&mut self, action: &str) -> String {
         let Some(mut gate) = self.gate.take() else { return action.to_owned() };
         let mut text = action.to_owned();

@@ -1,5 +1,5 @@
-//! Replays a session with external clients from the file that [`Live::record_session`](super::Live::record_session) wrote. The
-//! replay needs no clients, sockets or real clock, and compares every event with the recorded session.
+//! Replays a session with external clients from the file that [`Live::record_session`](super::Live::record_session) wrote. A replay
+//! compares every event with the recording and needs no clients, sockets or real clock.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -98,8 +98,8 @@ impl SessionFile {
     /// Replays the session. Returns [`SessionError::Damaged`] if the recorded inputs are invalid.
     pub fn replay(&self) -> Result<Replay, SessionError> {
         let mut outcome = Err(String::new());
-        // The simulator assumes that its inputs are valid. Inputs recorded by another version may violate its assertions, so catch
-        // any panic.
+        // The simulator assumes that its inputs are valid. Inputs recorded by another version may violate the simulator's
+        // assertions, so catch any panic.
         let guard = guarded(|| outcome = self.run());
         guard.and(outcome).map_err(SessionError::Damaged)
     }

@@ -26,7 +26,7 @@ pub(super) enum ScriptEntry {
     Fault { action: String, ends_by: Option<&'static str> },
 }
 
-/// An upper bound on the bytes that an entry's table header, times and key names add to the scenario text.
+/// An upper bound on the size in bytes of an entry's table header, times and key names.
 const ENTRY_OVERHEAD: usize = 200;
 
 impl ScriptEntry {
@@ -122,7 +122,7 @@ impl SessionScript {
         self.cluster.ahead_us
     }
 
-    /// Returns the name and number for the next client. Number 1 is reserved for the admin client.
+    /// Returns the name and client number to assign to the next client. Client number 1 is reserved for the admin client.
     pub(super) fn next_client(&self, letter: char) -> (String, usize) {
         let of_its_kind = self.clients.iter().filter(|client| client.id.starts_with(letter)).count();
         // Skip any generated name that the user has already given to another client.
@@ -139,8 +139,8 @@ impl SessionScript {
         self.clients.iter().any(|client| client.id == id)
     }
 
-    /// Returns the name and number for an external client. The requested name is sanitized if it is not a valid client name, and
-    /// gets a numeric suffix if it is taken.
+    /// Returns the name and client number to assign to an external client. The requested name is sanitized if it is not a valid
+    /// client name, and gets a numeric suffix if it is taken.
     pub(super) fn next_named(&self, wanted: &str) -> (String, usize) {
         let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-');
         let name: String = wanted.chars().take(NAME_MAX).map(|letter| if is_legal(letter) { letter } else { '-' }).collect();
@@ -181,7 +181,7 @@ impl SessionScript {
         self.clients.iter().find(|client| client.number == number).map(|client| client.id.as_str())
     }
 
-    /// Returns the name and number of the existing producer that is defined by exactly these TOML keys, if any.
+    /// Returns the name and client number of the producer with exactly these TOML keys, if one exists.
     pub(super) fn producer_of(&self, keys: &[String]) -> Option<(String, usize)> {
         let found = self.clients.iter().find(|client| client.table == ClientTable::Producers && client.keys == keys);
         found.map(|client| (client.id.clone(), client.number))
@@ -299,7 +299,7 @@ impl SessionScript {
                 format_args!("\n[[topics]]\nname = {name}\npartitions = {partitions}\nreplication-factor = {replicas}"),
             );
         }
-        // Omit commands before `from`, so that the text to parse does not grow with the session. Keep the commands that create
+        // Omit commands earlier than `from`, so that parsing does not slow down as the session grows. Keep the commands that create
         // partitions, because the scenario reader validates every name.
         for (at, command) in self.admin_commands.iter().filter(|(at, command)| *at >= from || makes_partitions(command)) {
             line(&mut text, format_args!("\n[[admin]]\nat = {}\ndo = {}", moment(*at), quoted(command)));

@@ -110,12 +110,12 @@ impl Live {
     }
 }
 
-/// Returns the result of a send if the event `fact` reports that result. `first` tracks the first send that was invoked after the
+/// Returns the result of a send if the event `fact` reports that result. `first` identifies the first send call made after the
 /// command.
 fn outcome(fact: &ClientFact, first: &mut Option<SendId>) -> Option<Sent> {
     match fact {
         ClientFact::SendInvoked { send, .. } => {
-            // Earlier records from this producer may still be pending, but their sends were invoked before this command.
+            // Earlier records from this producer may still be pending, but they were passed to it before this command.
             first.get_or_insert(*send);
             None
         }

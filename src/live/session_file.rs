@@ -2,7 +2,7 @@
 //! the session.
 //!
 //! The body of the file (see [`sealed`](crate::trace::sealed)) is a list of [`SessionPart`]s. The simulator's inputs appear in
-//! order, followed by the hashes of the events that those inputs caused. A final part marks the end of the session.
+//! order, followed by the hashes of the events that those inputs caused. The last entry marks the end of the session.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -123,7 +123,7 @@ impl SessionWriter {
 
     /// Collects the simulator's new inputs. All events caused by those inputs must already have been observed.
     pub(super) fn take(&mut self, world: &mut World) {
-        // If only one input is pending, that input counts the processed queue entries. Leave it pending, because the simulator may
+        // A lone pending input is just a count of processed queue entries. Leave that input pending, because the simulator may
         // still increment the count.
         if world.input_count() > 1 {
             self.encode(world);
@@ -138,8 +138,8 @@ impl SessionWriter {
         self.taken.drain(..).for_each(|input| SessionPart::Input(input).put(&mut self.inputs));
     }
 
-    /// Writes the buffered inputs together with the hashes of their events. Either both are written or neither is, so the file can
-    /// always be replayed to its end.
+    /// Writes the buffered inputs together with the hashes of their events. Inputs are never written without their hashes, or vice
+    /// versa, so the file can always be replayed to its end.
     fn write(&mut self, world: &mut World) {
         self.encode(world);
         SessionPart::Checks(std::mem::take(&mut self.checks)).put(&mut self.inputs);
@@ -181,8 +181,8 @@ impl Live {
         Ok(())
     }
 
-    /// Finishes the session file, if the session is being recorded. Without this call, no file is left on disk. Returns an error if
-    /// the file cannot be written.
+    /// Finishes the session file, if the session is being recorded. The session file is kept only if this method is called. Returns
+    /// an error if the file cannot be written.
     pub fn finish_recording(&mut self) -> Option<Result<Recorded, String>> {
         self.observe_events(&mut |_| false);
         let writer = self.writer.take()?;

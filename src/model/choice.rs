@@ -1,8 +1,8 @@
 //! Named randomness: every nondeterministic decision in a run is a *choice*, identified by its kind and subject.
 //!
-//! Random values come from a ChaCha8 generator that is keyed by the seed. A choice's kind and subject select the ChaCha8 stream,
-//! and the number of earlier occurrences of the same choice selects the block in that stream. A new fault or event therefore does
-//! not change unrelated random values, and the only state is one counter per (kind, subject) pair.
+//! Random values come from a ChaCha8 generator that is keyed by the seed. The kind and subject of a choice select a ChaCha8 stream.
+//! The choice's occurrence number selects a block in that stream. A new fault or event therefore does not change unrelated random
+//! values. The only state is one counter per (kind, subject) pair.
 //!
 //! Invariant: the value of a choice depends only on the seed, the choice's kind, subject, occurrence number and distribution, and
 //! the pinned choices.
@@ -68,7 +68,7 @@ kinds! {
     13 FaultKind = "fault-kind",
     /// The duration or severity of a random fault.
     14 FaultSpan = "fault-span",
-    /// The point at which a process crashes while handling an input, given as the last side effect that the process completes.
+    /// The last side effect that a process completes before it crashes partway through an input.
     15 CrashPoint = "crash-point",
     /// The key of the next record in a generated workload.
     16 WorkloadKey = "workload-key",
@@ -84,7 +84,7 @@ kinds! {
     21 QuorumJitter = "quorum-jitter",
     /// The initial offset and drift of a process's clock.
     22 Clock = "clock",
-    /// The sector that a power failure leaves unwritten, within the unsynced part of a file that otherwise survives.
+    /// The unsynced sector that is lost in a power failure while the surrounding data survives.
     23 TornSector = "torn-sector",
     /// The random value that determines the details of a disk fault: which bit flips, where a write lands, or how much of a write
     /// completes.
@@ -109,21 +109,21 @@ pub struct Subject {
 }
 
 impl Subject {
-    /// Returns the subject for a single process.
+    /// Returns the subject of a choice that concerns a single process.
     #[must_use]
     pub fn of(process: ProcessId) -> Self {
         Self { who: Self::number(process), ..Self::default() }
     }
 
-    /// Returns the subject for a link from one process to another. The value `what`, such as an API key, distinguishes different
-    /// choices on the same link.
+    /// Returns the subject of a choice that concerns the link between two processes, in one direction. The value `what`, such as an
+    /// API key, distinguishes different choices on the same link.
     #[must_use]
     pub fn link(from: ProcessId, to: ProcessId, what: u64) -> Self {
         Self { who: Self::number(from), whom: Self::number(to), what }
     }
 
-    /// Returns the subject for a message in flight. The API key and the response flag distinguish the message from other traffic on
-    /// the link.
+    /// Returns the subject of a choice that concerns a message in flight. The API key and the response flag distinguish the message
+    /// from other traffic on the link.
     #[must_use]
     #[inline]
     pub fn message(from: ProcessId, to: ProcessId, api: u8, is_response: bool) -> Self {
@@ -197,7 +197,7 @@ pub struct Pin {
 /// The occurrence counters for the choices of one process, indexed by [`counter_key`].
 type Counters = SortedMap<u128, Counter>;
 
-/// Packs the kind and subject of one process's choice into a single integer, which is faster to compare than the separate fields.
+/// Packs a choice's kind and subject into a single per-process integer key, which is faster to compare than the separate fields.
 fn counter_key(kind: ChoiceKind, subject: Subject) -> u128 {
     u128::from(kind as u16) << 96 | u128::from(subject.whom) << 64 | u128::from(subject.what)
 }
@@ -208,7 +208,7 @@ struct Counter {
     next: u32,
     /// The random values for four consecutive occurrences, starting at a multiple of four.
     ahead: [u64; 4],
-    /// The one-based index of the group of four random values that is cached, or 0 if nothing is cached.
+    /// The one-based index of the cached group of four random values, or 0 if nothing is cached.
     four: u32,
 }
 
@@ -297,13 +297,13 @@ impl Choices {
         answer
     }
 
-    /// Starts recording every choice whose value differs from the value that it would have with randomness disabled. See
+    /// Starts recording every choice that deviates from its default value, which applies when randomness is disabled. See
     /// [`Choices::noted`].
     pub fn note_all(&mut self) {
         self.noted = Some(Vec::new());
     }
 
-    /// Returns the recorded choices. Pinning them reproduces the run with randomness disabled.
+    /// Returns the recorded choices. Pinning these choices reproduces the run even with randomness disabled.
     #[must_use]
     pub fn noted(&self) -> &[Pin] {
         self.noted.as_deref().unwrap_or_default()

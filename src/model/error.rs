@@ -1,5 +1,5 @@
-//! The two error types: [`ErrorCode`] for protocol responses, and [`StorageError`] for errors within a process. Conditions that
-//! only a bug in Tribunal can cause are assertions, not error values.
+//! The two error types: [`ErrorCode`] for protocol responses, and [`StorageError`] for errors within a process. Bugs in Tribunal
+//! itself are caught by assertions rather than reported as error values.
 
 use thiserror::Error;
 
@@ -110,7 +110,7 @@ error_codes! {
     41 NotController = "NOT_CONTROLLER" retriable,
     /// The request is malformed or invalid.
     42 InvalidRequest = "INVALID_REQUEST" fatal,
-    /// The request exceeds a limit on how much a single request may do.
+    /// The request exceeds a per-request limit.
     44 PolicyViolation = "POLICY_VIOLATION" fatal,
     /// The batch's sequence number is out of order, because earlier records from the producer are missing (KIP-98).
     45 OutOfOrderSequenceNumber = "OUT_OF_ORDER_SEQUENCE_NUMBER" fatal,
@@ -200,7 +200,7 @@ error_codes! {
     105 TransactionalIdNotFound = "TRANSACTIONAL_ID_NOT_FOUND" fatal,
     /// A new leader was elected while the request was in flight.
     108 NewLeaderElected = "NEW_LEADER_ELECTED" fatal,
-    /// The member must rejoin, because its epoch is ahead of or too far behind the epoch stored by the coordinator (KIP-848).
+    /// The member must rejoin, because its epoch is either newer than the coordinator expects or too old (KIP-848).
     110 FencedMemberEpoch = "FENCED_MEMBER_EPOCH" fatal,
     /// Another member is still using the `group.instance.id` (KIP-848).
     111 UnreleasedInstanceId = "UNRELEASED_INSTANCE_ID" fatal,

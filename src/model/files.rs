@@ -82,13 +82,13 @@ pub enum FileName {
     Snapshot(Offset, LeaderEpoch),
     /// The file that identifies a log directory (KIP-853).
     MetaProperties,
-    /// The file that stores the metadata offset up to which a controller has emitted events for its decisions. Kafka has no such
+    /// The file that tracks how much of the metadata log a controller has already reported as events. Kafka has no such
     /// file.
     FactsEmitted,
     /// A temporary file that is renamed over the old version once it is fully written. The number identifies the kind of file being
     /// replaced.
     Temporary(u8),
-    /// The checkpoint of the offset up to which each log has been compacted.
+    /// The checkpoint that records how far each log has been compacted.
     CleanerCheckpoint,
     /// A marker file indicating that the log's segments may have gaps in their offsets. Kafka has no such file.
     Sparse,
@@ -199,7 +199,8 @@ impl fmt::Display for FileName {
             Self::CleanShutdown => f.write_str(".kafka_cleanshutdown"),
             Self::Snapshot(end, epoch) => write!(f, "{:020}-{:010}.checkpoint", end.0, epoch.0),
             Self::MetaProperties => f.write_str("meta.properties"),
-            // Do not change this file name. Disk failure events include it, so stored traces and their hashes depend on it.
+            // Do not change this file name. The name appears in disk failure events, so stored traces and their hashes depend on
+            // it.
             Self::FactsEmitted => f.write_str("facts-told"),
             Self::Temporary(number) => write!(f, "{number}.tmp"),
             Self::CleanerCheckpoint => f.write_str("cleaner-offset-checkpoint"),

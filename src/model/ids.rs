@@ -1,4 +1,4 @@
-//! Identifiers and counters. Each is a newtype that supports only the arithmetic that is meaningful for it.
+//! Identifiers and counters. Each type is a newtype that supports only meaningful arithmetic operations.
 //!
 //! Invariant: numbers with different meanings cannot be mixed. For example, adding two offsets does not compile. In names, `end` is
 //! always exclusive and `last` is always inclusive.
@@ -92,7 +92,7 @@ impl Incarnation {
 pub struct BrokerId(pub u16);
 
 impl BrokerId {
-    /// The base of controller node ids. Controller `k1` is node 3001.
+    /// The value above which controller node ids start. Controller `k1` is node 3001.
     pub const CONTROLLERS: u16 = 3000;
 
     /// Returns the node id of a server, or `None` for a client or the simulator itself.
@@ -117,12 +117,12 @@ impl BrokerId {
 
 /// The permanent id of a log directory (KIP-853; Kafka's `directory.id` in `meta.properties`). A replaced disk gets a new id.
 ///
-/// Kafka differs: Kafka uses a random UUID. The simulator uses the number of the incarnation that formatted the disk, which is
-/// unique per server.
+/// Kafka differs: Kafka uses a random UUID. The simulator uses the server's incarnation number at the time the disk was formatted.
+/// That number is unique for each server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DirectoryId(pub u32);
 
-/// Identifies a voter in the metadata quorum by its server and the directory that stores its vote and its log (KIP-853).
+/// Identifies a voter in the metadata quorum by server and log directory (KIP-853). The directory stores the voter's vote and log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct VoterKey {
     /// The voter's server.
@@ -276,7 +276,7 @@ pub struct CorrelationId(pub u32);
 pub struct Step(pub u32);
 
 impl Step {
-    /// A sentinel that means "no event". The first events of a run have this value as their cause.
+    /// A sentinel that means "no event". The first events of a run have no cause and use this value instead.
     pub const NONE: Self = Self(u32::MAX);
 
     /// Returns the next step.

@@ -2,7 +2,7 @@
 //!
 //! The group coordinator resolves patterns in the consumer protocol (KIP-848), and consumers resolve them in the classic protocol.
 //!
-//! Invariant: matching takes time linear in the length of the name for any pattern, as with Kafka's RE2J.
+//! Invariant: for any pattern, matching time is linear in the length of the topic name, as with Kafka's RE2J.
 //!
 //! Kafka differs: the simulator uses the syntax of the `regex` crate, which matches RE2 except for details such as the lack of
 //! `\C`. Kafka's classic consumers use Java's regular expression syntax.

@@ -105,18 +105,18 @@ impl fmt::Display for Duration {
     }
 }
 
-/// The causal context of an action, which consists of the event that triggered the action and the request that it serves. Each
+/// The causal context of an action: its triggering event and its originating request. Each
 /// delayed operation and timer stores a `Trail`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Trail {
     /// The event that triggered the action.
     pub cause: Step,
-    /// The event of the request that the action serves.
+    /// The event at which the originating request was sent.
     pub origin: Step,
 }
 
 impl Trail {
-    /// A `Trail` with no cause and no originating request, which is used at the start of a run.
+    /// The `Trail` used at the start of a run, with no cause and no originating request.
     pub const NONE: Self = Self { cause: Step::NONE, origin: Step::NONE };
 }
 

@@ -15,8 +15,8 @@ pub fn stories() -> impl Iterator<Item = (&'static str, &'static str)> {
 
 /// Looks up a built-in scenario and returns its full name and its text.
 ///
-/// A lesson can be named as `06-lost-ack`, `lost-ack`, `06` or `6`. A museum scenario can also be named by its number, such as
-/// `r1`. A scenario for a bug found in Apache Kafka can be named as `found/sixth-first` or `sixth-first`.
+/// A lesson can be specified as `06-lost-ack`, `lost-ack`, `06` or `6`. A museum scenario can also be specified by its number, such
+/// as `r1`. A scenario that reproduces an Apache Kafka bug can be specified as `found/sixth-first` or `sixth-first`.
 #[must_use]
 pub fn embedded(name: &str) -> Option<(&'static str, &'static str)> {
     if name.contains('/') {
@@ -50,7 +50,7 @@ impl Scenario {
         embedded(name).map(|(full, text)| Self::read(text, &format!("{full}.toml")))
     }
 
-    /// Parses the scenario of a recorded run. A trace omits the lesson guide, so the guide is restored if the scenario is built in.
+    /// Parses the scenario of a recorded run. Traces omit the lesson guide, so this function restores it for built-in scenarios.
     ///
     /// Returns an error if the scenario is invalid.
     pub fn of_run(run: &RunFacts) -> Result<Self, ScenarioError> {

@@ -1,7 +1,7 @@
 //! Scenarios, which describe the cluster, the clients and the faults of a run. A scenario is either parsed from TOML or built in
 //! code.
 //!
-//! [`Scenario::read`] parses a text into a [`Scenario`] with all defaults filled in. The parser is strict, and reports the first
+//! [`Scenario::read`] parses TOML text into a [`Scenario`] with all defaults filled in. The parser is strict, and reports the first
 //! problem as a [`ScenarioError`] with a location and a suggestion. `book/src/scenario-format.md` describes the format by example.
 //!
 //! | module | content |

@@ -1,8 +1,8 @@
 //! Shrinks and expands the set of in-sync replicas (ISR).
 //!
-//! The leader proposes to add a follower that has caught up, and to remove a follower that has fallen behind. Only the controller
+//! The leader proposes adding followers that have caught up and removing followers that have fallen behind. Only the controller
 //! can commit the change. Until the leader knows the outcome, either the old or the new ISR may be in effect. The leader therefore
-//! computes the high watermark over the union of both sets, which is called the maximal ISR.
+//! computes the high watermark over the maximal ISR, which is the union of the old and new ISRs.
 //!
 //! ```text
 //!   committed {1,2}  ── propose {1,2,3} ──►  in flight: maximal {1,2,3}  ── accepted ──►  committed {1,2,3}
@@ -11,8 +11,8 @@
 //!
 //! A proposal and its maximal ISR stay in effect until the outcome is certain. Otherwise, the high watermark could advance past
 //! records that an electable replica does not have. The leader withdraws a proposal only if the error code guarantees that the
-//! controller still has the same partition state as the leader. After any other error, the proposal stays pending until a retry
-//! succeeds or newer metadata arrives.
+//! controller's partition state is unchanged. After any other error, the proposal stays pending until a retry succeeds or newer
+//! metadata arrives.
 //!
 //! Invariant: at most one proposal is in flight, and the maximal ISR is the union of the committed ISR and the proposed ISR.
 //!
@@ -90,7 +90,7 @@ impl Proposal {
 /// The result of handling the controller's response to a proposal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Answered {
-    /// The event that reported the new high watermark, if the high watermark advanced.
+    /// The event that reported an advance of the high watermark, if any.
     pub high_watermark: Option<Step>,
     /// Whether the proposal must be resent.
     pub retry: bool,
@@ -106,8 +106,8 @@ impl Partition {
     /// Tests: `tests/machines/golden/replica/joining_the_isr_needs_the_epoch_start.script`.
     pub(super) fn propose_expansion(&mut self, broker: BrokerId, members: &Membership, cx: &mut Context<'_>) -> Option<Proposal> {
         let Role::Leader(leader) = &self.role else { return None };
-        // Allow only one proposal at a time, because a second proposal would be based on a partition epoch that the first proposal
-        // is about to increment (KIP-497).
+        // Allow only one proposal at a time. The first proposal is about to increment the partition epoch, so a second proposal
+        // would be stale (KIP-497).
         if leader.isr.proposed.is_some() || leader.isr.committed.contains(broker) {
             return None;
         }
@@ -132,8 +132,8 @@ impl Partition {
         if leader.isr.proposed.is_some() {
             return None;
         }
-        // Measure lag in time rather than in records. During a burst of appends, every follower is many records behind, and the ISR
-        // would constantly shrink and expand (KIP-16).
+        // Measure lag in time rather than in records. A burst of appends leaves every follower many records behind, so a record
+        // limit would make the ISR shrink and expand constantly (KIP-16).
         let proposed_isr = self.caught_up_members(leader, cx.mono());
         if proposed_isr == leader.isr.committed {
             return None;
@@ -220,9 +220,9 @@ impl Partition {
         if is_unchanged {
             self.emit_isr_adopted(cx);
         }
-        // After any other error, such as a timeout or a controller failover, the outcome is unknown, so resend the same proposal.
-        // If the first attempt succeeded, the controller rejects the retry because of its stale partition epoch, and the metadata
-        // log delivers the result.
+        // Any other error, such as a timeout or a controller failover, leaves the outcome unknown. Resend the same proposal.
+        // If the first attempt succeeded, the controller rejects the retry as having a stale partition epoch. The leader then
+        // learns the result from the metadata log.
         Answered { high_watermark: None, retry: !is_unchanged && !is_outdated }
     }
 
@@ -253,8 +253,8 @@ impl Partition {
 }
 
 impl Leader {
-    /// Returns the broker epoch to include in a proposal. The leader uses its own registered broker epoch. For a follower, the
-    /// leader uses the broker epoch from that follower's latest fetch.
+    /// Returns the broker epoch to include in a proposal. The leader's own entry uses the broker epoch from its registration. For a
+    /// follower, the leader uses the broker epoch from that follower's latest fetch.
     fn fetched_epoch(&self, broker: BrokerId, me: BrokerId, members: &Membership) -> Option<BrokerEpoch> {
         if broker == me { members.registered_epoch(me) } else { self.follower(broker)?.broker_epoch }
     }

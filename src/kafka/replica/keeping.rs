@@ -32,7 +32,7 @@ impl Partition {
         }
     }
 
-    /// Removes the state of idempotent producers that have not written anything for `expiration`.
+    /// Removes the state of idempotent producers that have not written anything within the `expiration` period.
     pub fn expire_producers(&mut self, expiration: Duration, cx: &mut Context<'_>) {
         let expiration = i64::try_from(expiration.as_millis()).unwrap_or(i64::MAX);
         self.log.expire_producers(Timestamp(cx.wall().0.saturating_sub(expiration)), cx);

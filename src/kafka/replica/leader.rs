@@ -67,10 +67,10 @@ pub struct Appended {
     pub high_watermark: Option<Step>,
 }
 
-/// The result of recording a follower's fetch.
+/// The result of handling a follower's fetch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// The event that reported the new high watermark, if the high watermark advanced.
+    /// The event that reported an advance of the high watermark, if any.
     pub high_watermark: Option<Step>,
     /// The ISR to propose to the controller, if the follower has caught up.
     pub proposal: Option<Proposal>,
@@ -111,10 +111,10 @@ impl Partition {
     /// Advances the high watermark to the lowest log end offset in the maximal ISR. Returns the event if the high watermark
     /// advanced.
     ///
-    /// The high watermark also waits for any caught-up replica that is eligible to join the ISR, because that replica might
-    /// otherwise never reach the advancing high watermark. The high watermark does not advance while the committed ISR is smaller
-    /// than `min.insync.replicas` (KAFKA-15583), which guarantees that eligible leader replicas (KIP-966) have all committed
-    /// records.
+    /// The high watermark also waits for any caught-up replica that is eligible to join the ISR, because such a replica might
+    /// otherwise never reach a moving target. The high watermark does not advance while the committed ISR is smaller than
+    /// `min.insync.replicas` (KAFKA-15583). This rule guarantees that eligible leader replicas (KIP-966) have every committed
+    /// record.
     pub fn advance_high_watermark(&mut self, members: &Membership, cx: &mut Context<'_>) -> Option<Step> {
         let Role::Leader(leader) = &self.role else { return None };
         let variants = &self.setup.variants;
@@ -150,7 +150,8 @@ impl Partition {
     /// writing anything if the ISR is too small. Errors from the log are passed through.
     pub fn append(&mut self, batch: &Bytes, acks: Acks, members: &Membership, cx: &mut Context<'_>) -> Result<Appended, ErrorCode> {
         let isr = self.leading(None)?.isr.committed;
-        // Check before appending. Otherwise the rejected batch would stay in the log, and the producer would retry it.
+        // Check before appending. A batch that was rejected after the append would stay in the log, and the producer would still
+        // retry it.
         if acks == Acks::All && isr.len() < self.effective_min_isr() {
             return Err(ErrorCode::NotEnoughReplicas);
         }
@@ -158,8 +159,8 @@ impl Partition {
         let appended = self.log.append_as_leader(batch, epoch, cx);
         let appended = appended.map_err(|code| self.refuse(code, cx))?;
         let event = cx.latest();
-        // If the leader is the only replica or the only ISR member, commit the records now, because there may never be a follower
-        // fetch to trigger the commit.
+        // If the leader is the only replica or the only ISR member, commit the records now. There may never be a follower fetch to
+        // trigger the commit.
         let high_watermark = self.advance_high_watermark(members, cx);
         Ok(Appended { event, base: appended.base, last: appended.last, log_append_time: appended.log_append_time, high_watermark })
     }
@@ -188,7 +189,7 @@ impl Partition {
     }
 
     // ANCHOR: record-fetch
-    /// Records a follower's fetch, which acknowledges every record below its fetch offset. As a result, the high watermark may
+    /// Handles a follower's fetch, which acknowledges every record below its fetch offset. As a result, the high watermark may
     /// advance, and the leader may propose adding the follower to the ISR.
     ///
     /// With `isr-eligibility = broker-epoch`, returns NOT_LEADER_OR_FOLLOWER if the fetch has a stale broker epoch (KIP-903).
@@ -226,8 +227,8 @@ impl Partition {
     }
     // ANCHOR_END: record-fetch
 
-    /// Checks whether a delayed `acks=all` request can be completed. Returns `None` while the records below `required` are
-    /// uncommitted, and returns the ISR once they are committed.
+    /// Checks whether a delayed `acks=all` request can be completed. Returns the ISR once all records below the offset `required`
+    /// are committed, and `None` until then.
     ///
     /// Returns NOT_ENOUGH_REPLICAS_AFTER_APPEND if the records are committed but the ISR has shrunk below `min.insync.replicas`.
     /// Returns NOT_LEADER_OR_FOLLOWER if this replica is no longer the leader.
@@ -251,9 +252,10 @@ impl Leader {
     /// Creates the leader state for a new epoch. Followers in the ISR initially count as caught up. A leader that also led the
     /// previous epoch keeps the progress of its followers.
     ///
-    /// Kafka differs: if a Kafka broker learns of several epochs at once and leads both the first and the last, it keeps the
-    /// follower progress even if another broker led in between (`Replica.resetReplicaState`). If a follower truncated its log to
-    /// match the intermediate leader, Kafka then assumes that the follower still has the truncated records.
+    /// Kafka differs: a Kafka broker may learn of several epochs at once and be the leader in both the first and the last. The
+    /// broker then keeps its followers' progress, even if another broker was the leader in between (`Replica.resetReplicaState`).
+    /// If a follower truncated its log to match the intermediate leader, Kafka then assumes that the follower still has the
+    /// truncated records.
     pub(super) fn new(me: BrokerId, now: &PartitionFacts, end: Offset, before: Option<&Self>, at: Instant) -> Self {
         let followers = now.replicas.iter().filter(|replica| **replica != me);
         let followers = followers.map(|broker| {
@@ -293,8 +295,8 @@ impl Leader {
         }
     }
 
-    /// Returns the replicas that the high watermark waits for, which are the ISR and any caught-up replicas that are eligible to
-    /// join it.
+    /// Returns the replicas that determine the high watermark: the ISR members and any caught-up replicas that are eligible to join
+    /// the ISR.
     fn counting(&self, end: Offset, now: Instant, setup: &ReplicaSetup, members: &Membership) -> BrokerSet {
         let (lag_max, eligibility) = (setup.lag_time_max, setup.variants.isr_eligibility);
         let counted = self.isr.counted(setup.variants.hw_isr);
@@ -322,8 +324,8 @@ impl FollowerProgress {
     /// Records a fetch at offset `end`.
     ///
     /// The follower counts as caught up at the current time if it has reached the leader's log end offset. If the follower has only
-    /// reached the offset at which the leader's log ended during the previous fetch, it counts as caught up at the time of that
-    /// fetch. This rule prevents a steady stream of appends from making a healthy follower appear to lag.
+    /// reached the leader's log end offset as of the previous fetch, the time of that fetch becomes its last caught-up time. This
+    /// rule prevents a steady stream of appends from making a healthy follower appear to lag.
     fn note_fetch(&mut self, end: Offset, leader_end: Offset, epoch: Option<BrokerEpoch>, now: Instant) {
         if end >= leader_end {
             self.caught_up_at = self.caught_up_at.max(Some(now));
@@ -346,7 +348,7 @@ impl FollowerProgress {
     /// fetch with its current broker epoch (KIP-903). The older values of `isr-eligibility` are less strict.
     ///
     /// Kafka differs: Kafka also accepts a fetch without a broker epoch, for compatibility with brokers that predate KIP-903. In
-    /// the simulator, every broker sends its epoch as soon as it has registered, and a fetch sent before the registration does not
+    /// the simulator, every broker sends its epoch as soon as it has registered. A fetch sent before registration does not
     /// make the follower eligible.
     pub(super) fn may_join(&self, members: &Membership, eligibility: IsrEligibility) -> bool {
         match eligibility {

@@ -17,7 +17,7 @@ impl Partition {
     /// Deletes all records below `to` on the leader, or all records below the high watermark if `to` is `None`. Returns the log
     /// start offset that every replica must reach.
     ///
-    /// Returns POLICY_VIOLATION if the topic's cleanup policy is only `compact`, and OFFSET_OUT_OF_RANGE if `to` is above the high
+    /// Returns POLICY_VIOLATION if `compact` is the topic's only cleanup policy, and OFFSET_OUT_OF_RANGE if `to` is above the high
     /// watermark. Returns NOT_LEADER_OR_FOLLOWER if this replica is not the leader, and KAFKA_STORAGE_ERROR if the disk has failed.
     pub fn delete_records(&mut self, to: Option<Offset>, cx: &mut Context<'_>) -> Result<Offset, ErrorCode> {
         self.leading(None)?;
@@ -50,8 +50,8 @@ impl Partition {
         Ok(alive.fold(self.log.start_offset(), |lowest, follower| lowest.min(follower.log_start)))
     }
 
-    /// Advances the log start offset for a DeleteRecords request or to match the leader. If the disk fails, the replica goes
-    /// offline.
+    /// Advances the log start offset, either to serve a DeleteRecords request or to match the leader. If the disk fails, the
+    /// replica goes offline.
     pub(super) fn advance_log_start(&mut self, to: Offset, cx: &mut Context<'_>) -> Result<(), ErrorCode> {
         assert!(to <= self.high_watermark, "uncommitted records must not be deleted");
         match self.log.advance_start(to, cx) {

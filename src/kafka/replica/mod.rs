@@ -13,7 +13,7 @@
 //! leader computes the high watermark over the maximal ISR, which is the union of the old and the proposed ISR.
 //!
 //! After a leader change, a follower may have uncommitted records that the new leader does not have. The follower and the leader
-//! compare leader epochs to find where their logs diverge, and the follower truncates its log at that offset before it fetches more
+//! compare leader epochs to find where their logs diverge. The follower truncates its log at that offset before it fetches more
 //! records.
 //!
 //! Invariant: every member of the maximal ISR has every record below the high watermark.
@@ -139,7 +139,7 @@ pub struct ReplicaSetup {
     pub me: BrokerId,
     /// The value of `replica.lag.time.max.ms`.
     pub lag_time_max: Duration,
-    /// The variants, which are switches that select the behavior of older Kafka versions. If the variants change while the broker
+    /// The switches (variants) that select the behavior of older Kafka versions. If the variants change while the broker
     /// is running, every replica receives a new `ReplicaSetup`.
     pub variants: Variants,
     pub rules: Rules,
@@ -154,8 +154,8 @@ impl ReplicaSetup {
 
     /// Returns the protocol that a new follower uses to find its truncation offset.
     ///
-    /// Truncation based on the Fetch response requires epoch fencing. Without epoch fencing, the follower falls back to the earlier
-    /// protocol, in which it requests the end offset of its last epoch as described in KIP-279.
+    /// Truncating based on a Fetch response requires leader epoch fencing. Without epoch fencing, the follower falls back to the
+    /// earlier protocol, in which it requests the end offset of its last epoch as described in KIP-279.
     #[must_use]
     pub fn alignment(&self) -> Alignment {
         match (self.variants.truncation, self.variants.epoch_fencing) {

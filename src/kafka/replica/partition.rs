@@ -66,7 +66,7 @@ pub struct RoleChange {
     pub announced: Option<Step>,
     /// Whether the replica has lost the leadership, in which case delayed Produce requests can no longer succeed.
     pub stopped_leading: bool,
-    /// The event that reported the new high watermark, if the high watermark also advanced.
+    /// The event that reported an advance of the high watermark, if the role change caused one.
     pub high_watermark: Option<Step>,
 }
 
@@ -124,7 +124,7 @@ impl Partition {
             high_watermark: self.high_watermark,
             isr: now.isr,
         });
-        // If the leader is the only ISR member, there may never be a fetch that advances the high watermark.
+        // If the leader is the only ISR member, it cannot rely on a follower fetch to advance the high watermark.
         let high_watermark = self.advance_high_watermark(members, cx);
         RoleChange { announced: Some(announced), stopped_leading: false, high_watermark }
     }
@@ -258,8 +258,8 @@ impl Partition {
         self.log.set_config(config);
     }
 
-    /// Returns the effective `min.insync.replicas`, which has been capped at the replication factor since KAFKA-15583. Before that
-    /// change, a topic with a larger value rejected every request with `acks=all`.
+    /// Returns the effective `min.insync.replicas`, which has been capped at the replication factor since KAFKA-15583. Previously,
+    /// a value above the replication factor caused every `acks=all` request to be rejected.
     #[must_use]
     pub fn effective_min_isr(&self) -> usize {
         let wanted = usize::try_from(self.log.config().min_insync_replicas).unwrap_or(usize::MAX);
@@ -317,9 +317,9 @@ impl Partition {
 
     /// Applies metadata that changes the ISR or the replicas without changing the leader epoch.
     ///
-    /// Kafka differs: if the AlterPartition response arrives before the metadata record for the same change, Kafka still applies
-    /// the record and thereby discards any newer in-flight proposal and its maximal ISR. This implementation ignores a record whose
-    /// partition epoch it has already seen.
+    /// Kafka differs: Kafka applies a metadata record even if the AlterPartition response for the same change arrived first. Doing
+    /// so discards any newer in-flight proposal and its maximal ISR. This implementation ignores a record whose partition epoch it
+    /// has already seen.
     fn follow_metadata_as_leader(&mut self, now: &PartitionFacts, members: &Membership, cx: &mut Context<'_>) -> RoleChange {
         if now.partition_epoch == self.partition_epoch {
             return RoleChange::default();

@@ -25,8 +25,8 @@ impl Partition {
             return None;
         }
         let is_near = |follower: &&FollowerProgress| members.rack(follower.broker) == Some(rack);
-        // Exclude followers outside the ISR. A consumer that reads from a lagging follower would lag too. The leader would also
-        // keep selecting that follower, because the consumer's offset stays within that follower's log (KAFKA-14372).
+        // Exclude followers outside the ISR. A consumer reading from a lagging follower would also fall behind. The leader would
+        // also keep selecting that follower, because the consumer's offset stays within that follower's log (KAFKA-14372).
         let may_serve = |follower: &&FollowerProgress| {
             let holds = follower.log_start <= offset && follower.end.is_some_and(|end| end >= offset);
             holds && leader.isr.committed.contains(follower.broker) && members.is_alive(follower.broker)

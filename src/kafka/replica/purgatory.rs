@@ -1,11 +1,11 @@
 //! The purgatory, which holds delayed requests until they can be completed or time out.
 //!
-//! A Produce request with `acks=all` waits for the high watermark, a Fetch request waits for records, and a DeleteRecords request
+//! A Produce request with `acks=all` waits for the high watermark, and a Fetch request waits for records. A DeleteRecords request
 //! waits for the followers to advance their log start offsets.
 //!
 //! An append completes the follower fetches for its partition. An advance of the high watermark completes Produce requests and
-//! consumer fetches. An advance of the high watermark does not complete follower fetches, so a follower learns the new high
-//! watermark only when records arrive or its fetch times out (KAFKA-9952). A role change completes requests of every kind.
+//! consumer fetches. Follower fetches are not completed when the high watermark advances. A follower therefore learns the new high
+//! watermark only when records arrive or its fetch times out (KAFKA-9952). A role change completes all kinds of delayed requests.
 //!
 //! The purgatory stores the requests, and each partition stores lists of their IDs ([`Waiting`]). The requests and the lists are
 //! always updated together.
@@ -58,7 +58,7 @@ pub struct ParkedFetch {
     pub request: FetchRequest,
 }
 
-/// A Produce request with `acks=all` or a WriteTxnMarkers request whose records have been appended but not yet committed.
+/// A Produce (`acks=all`) or WriteTxnMarkers request that is waiting for its appended records to be committed.
 #[derive(Clone, Debug)]
 pub struct ParkedProduce {
     pub reply_to: ReplyTo,
@@ -90,7 +90,7 @@ pub struct OpenProduce {
     pub last: Offset,
 }
 
-/// A DeleteRecords request that is waiting for some followers to delete records that the leader has already deleted.
+/// A DeleteRecords request that the leader has applied but some followers have not.
 #[derive(Clone, Debug)]
 pub struct ParkedDelete {
     pub reply_to: ReplyTo,
@@ -219,7 +219,7 @@ impl Purgatory {
         Some(produce)
     }
 
-    /// Removes the next request that has timed out and returns it together with the `Trail` that records its cause.
+    /// Removes the next request that has timed out and returns it together with its cause (a `Trail`).
     pub fn pop_expired(&mut self, now: Instant, partitions: &mut Partitions) -> Option<(Expired, Trail)> {
         let (id, trail) = self.timers.pop_due(now)?;
         let fetch = self.take_fetch(id, partitions).map(Expired::Fetch);

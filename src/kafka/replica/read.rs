@@ -1,8 +1,8 @@
 //! Serves reads and offset lookups from a replica.
 //!
-//! A request can include the leader epoch that the client expects, and the replica rejects the request if that epoch differs from
-//! its own (KIP-320). A fetch can also include the epoch of the last fetched record. If that epoch shows that the client's log has
-//! diverged, the replica returns the divergence point instead of records. With `epoch-fencing = off`, the replica skips both
+//! A request can include the leader epoch that the client expects. The replica rejects the request if its own leader epoch is
+//! different (KIP-320). A fetch can also include the epoch of the last fetched record. If that epoch shows that the client's log
+//! has diverged, the replica returns the divergence point instead of records. With `epoch-fencing = off`, the replica skips both
 //! checks.
 //!
 //! Invariant: a consumer never receives an offset at or above the high watermark.
@@ -25,7 +25,7 @@ use tribunal_model::protocol::{DivergingEpoch, FetchPartition, OffsetSpec};
 use tribunal_model::record::BatchHeader;
 use tribunal_model::time::Timestamp;
 
-/// The kind of client that is fetching, which determines the replicas that it may read from and how far it may read.
+/// The kind of client that is fetching. The kind determines which replicas the client may read from and up to which offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reader {
     /// A consumer that reads from the leader, up to the high watermark.
@@ -90,12 +90,12 @@ impl Partition {
     fn check_epoch(&self, leader_epoch: Option<LeaderEpoch>) -> Result<(), ErrorCode> {
         let epoch = match (&self.role, self.epoch) {
             (Role::Offline, _) => return Err(ErrorCode::KafkaStorageError),
-            // Return NOT_LEADER_OR_FOLLOWER rather than UNKNOWN_TOPIC_OR_PARTITION, so that the client refreshes its metadata and
+            // Return NOT_LEADER_OR_FOLLOWER rather than UNKNOWN_TOPIC_OR_PARTITION. The client then refreshes its metadata and
             // finds the leader, as it would after a reassignment.
             (Role::Idle, _) | (_, None) => return Err(ErrorCode::NotLeaderOrFollower),
             (Role::Leader(_) | Role::Follower(_), Some(epoch)) => epoch,
         };
-        // Accept a request without an epoch, because the client predates KIP-320 or has no epochs in its metadata.
+        // Accept requests without an epoch, which come from clients that predate KIP-320 or have no epochs in their metadata.
         let leader_epoch = leader_epoch.filter(|_| self.setup.is_fencing());
         match leader_epoch.map_or(Ordering::Equal, |leader_epoch| leader_epoch.cmp(&epoch)) {
             // The client has stale metadata and must refresh it.
@@ -121,8 +121,8 @@ impl Partition {
         self.log.last_stable_offset(self.high_watermark)
     }
 
-    /// Emits an event if an open transaction keeps the last stable offset below the high watermark and that offset has not been
-    /// reported yet.
+    /// Emits an event if an open transaction keeps the last stable offset below the high watermark. The event is not repeated for
+    /// the same offset.
     pub(super) fn tell_stable_offset(&mut self, cx: &mut Context<'_>) {
         let stable = self.last_stable_offset();
         if self.is_leader() && stable != self.high_watermark && self.held_at != Some(stable) {
@@ -188,8 +188,8 @@ impl Partition {
         if from > log_end {
             return Err(ErrorCode::OffsetOutOfRange);
         }
-        // A consumer can legitimately be ahead of the high watermark if it last read from another replica or a former leader with a
-        // higher high watermark (KIP-392). Return no records, so that the consumer keeps its position and waits.
+        // A consumer can legitimately be ahead of the high watermark if it last read from another replica or a former leader whose
+        // high watermark was further ahead (KIP-392). Return no records, so that the consumer keeps its position and waits.
         if from >= end {
             return Ok(found);
         }
@@ -199,7 +199,7 @@ impl Partition {
 
     /// Looks up an offset by timestamp or by a special value such as earliest or latest, for a consumer or a follower.
     ///
-    /// Returns OFFSET_NOT_AVAILABLE while a new leader's high watermark is below the start of its epoch, because the result could
+    /// Returns OFFSET_NOT_AVAILABLE while a new leader's high watermark is below the start of its epoch. The result could otherwise
     /// be lower than an offset that consumers have already read (KIP-207). Also returns the errors of [`Partition::leading`].
     pub fn list_offset(
         &self,

@@ -50,8 +50,8 @@ config! {
         "controller.quorum.retry.backoff.ms" quorum_retry_backoff: Duration = "20" | "2" in 1..=INT,
         /// The maximum time that the active controller accumulates records before flushing them to disk.
         "controller.quorum.append.linger.ms" quorum_append_linger: Duration = "25" | "2" in 0..=INT,
-        /// The time that a voter without a leader waits before starting an election, and that a candidate waits for votes. Random
-        /// jitter of up to the same amount is added.
+        /// The election timeout, which limits how long a voter waits for a leader and how long a candidate waits for votes. With
+        /// random jitter, the actual wait can be up to twice as long.
         "controller.quorum.election.timeout.ms" quorum_election_timeout: Duration = "1000" | "100" in 1..=INT,
         /// The time that the least preferred successor waits before starting an election after the leader resigns.
         "controller.quorum.election.backoff.max.ms" quorum_election_backoff_max: Duration = "1000" | "100" in 1..=INT,
@@ -67,7 +67,7 @@ config! {
         "metadata.log.max.record.bytes.between.snapshots" snapshot_record_bytes: u64 = "20971520" | "16384" in 1..=LONG,
         /// The time after which a new snapshot is written if the metadata has changed. A value of 0 disables time-based snapshots.
         "metadata.log.max.snapshot.interval.ms" snapshot_interval: Duration = "3600000" | "360000" in 0..=LONG,
-        /// The maximum time that a starting broker tries to register with the controller before exiting.
+        /// At startup, a broker exits if it cannot register with the controller within this time.
         "initial.broker.registration.timeout.ms" initial_registration_timeout: Duration = "60000" | "6000" in 1..=INT,
         /// The time that a broker waits for the controller's response to a registration, a heartbeat or a proposed ISR change.
         "controller.socket.timeout.ms" controller_socket_timeout: Duration = "30000" | "3000" in 1..=INT,
@@ -84,7 +84,8 @@ config! {
         /// This key has no effect, because the KRaft controller rebalances every partition that is not led by its preferred
         /// replica.
         "leader.imbalance.per.broker.percentage" leader_imbalance_percentage: u32 = "10" | "10" in 0..=INT,
-        /// The interval at which the controller attempts unclean leader elections for topics that have since enabled them.
+        /// The interval at which the controller attempts unclean leader elections for topics on which the setting was enabled
+        /// later.
         "unclean.leader.election.interval.ms" unclean_leader_election_interval: Duration = "300000" | "30000" in 1..=LONG,
         /// The interval at which a broker checks for segments that are eligible for deletion.
         "log.retention.check.interval.ms" retention_check_interval: Duration = "300000" | "30000" in 1..=LONG,
@@ -100,9 +101,9 @@ config! {
         "log.cleaner.dedupe.buffer.size" cleaner_dedupe_buffer: u64 = "134217728" | "134217728" in 24..=LONG,
         /// The maximum load factor of the log cleaner's key-to-offset map.
         "log.cleaner.io.buffer.load.factor" cleaner_load_factor: Ratio = "0.9" | "0.9",
-        /// The number of bytes that the log cleaner reads at a time. The buffer grows if a batch is larger.
+        /// The number of bytes that the log cleaner reads at a time. The buffer grows if a batch does not fit.
         "log.cleaner.io.buffer.size" cleaner_io_buffer: u64 = "524288" | "524288" in 1..=INT,
-        /// The time that the first rebalance of a new group waits for more members to join.
+        /// The time that the coordinator waits for more members to join a new group before the first rebalance.
         "group.initial.rebalance.delay.ms" group_initial_rebalance_delay: Duration = "3000" | "300" in 0..=INT,
         /// The minimum session timeout allowed for a member of a classic group.
         "group.min.session.timeout.ms" group_min_session_timeout: Duration = "6000" | "600" in 1..=INT,
@@ -128,7 +129,7 @@ config! {
         "offsets.topic.replication.factor" offsets_topic_replication: u32 = "3" | "3" in 1..=SHORT,
         /// The segment size of `__consumer_offsets`, in bytes.
         "offsets.topic.segment.bytes" offsets_topic_segment_bytes: u64 = "104857600" | "16384" in 1024..=INT,
-        /// The time, in minutes, that committed offsets are retained after their group becomes empty (KIP-211).
+        /// The number of minutes for which committed offsets are retained after their group becomes empty (KIP-211).
         "offsets.retention.minutes" offsets_retention_minutes: u32 = "10080" | "1008" in 1..=INT,
         /// The interval at which the group coordinator checks for expired offsets.
         "offsets.retention.check.interval.ms" offsets_retention_check_interval: Duration = "600000" | "60000" in 1..=LONG,

@@ -5,7 +5,7 @@ use thiserror::Error;
 /// An error from setting a configuration key.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ConfigError {
-    /// The configuration has no modeled key with this name.
+    /// The simulator does not model a configuration key with this name.
     #[error("unknown key `{0}`")]
     UnknownKey(String),
     #[error("`{key}` cannot be `{value}`: {why}")]

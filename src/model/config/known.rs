@@ -11,8 +11,8 @@
 //! were formatted with `ConfigDef.convertToString` (with the word `class` removed from class names), and each range is the string
 //! form of the key's validator.
 //!
-//! The rows of type `undefined` at the end of the table are configuration keys that those four `ConfigDef`s do not define. In these
-//! rows, the range column explains why the key is listed.
+//! The rows of type `undefined` at the end of the table list configuration keys that are missing from all four `ConfigDef`s. In
+//! these rows, the range column explains why the key is listed.
 
 use std::sync::LazyLock;
 

@@ -1,4 +1,4 @@
-//! Classifies a configuration key as modeled, known to Kafka but without effect in the simulator, or unknown.
+//! Classifies a configuration key as modeled, known or unknown. A known key is valid in Kafka but has no effect in the simulator.
 
 use super::declare::Key;
 use super::nearest::nearest;
@@ -240,8 +240,8 @@ mod tests {
         assert_eq!(Owner::Topic.lookup("remote.storage.enable"), Lookup::Known);
     }
 
-    /// This test deliberately duplicates the defaults in section 5 of KAFKA.md. Any key that is not listed must use Kafka's default
-    /// or one tenth of it.
+    /// This test deliberately duplicates the defaults in section 5 of KAFKA.md. The default of any unlisted key must equal Kafka's
+    /// default or one tenth of that value.
     #[test]
     fn the_profile_fast_is_exactly_what_the_design_says() {
         let fast: &[(Owner, &str, &str)] = &[

@@ -73,7 +73,7 @@ pub struct CleanupPolicy {
     pub compact: bool,
 }
 
-/// Parses a list of `delete` and `compact`. An empty list retains all records (Kafka 4.2).
+/// Parses a list of `delete` and `compact`. If the list is empty, all records are retained (Kafka 4.2).
 impl Value for CleanupPolicy {
     fn parse(text: &str) -> Result<Self, String> {
         let mut policy = Self { delete: false, compact: false };
@@ -162,8 +162,8 @@ words! {
         "roundrobin" RoundRobin,
         /// Balances partitions as evenly as possible while preserving as much of the existing assignment as possible (KIP-54).
         "sticky" Sticky,
-        /// Assigns partitions like the sticky assignor, but uses an extra rebalance to revoke only the partitions that move
-        /// (KIP-429).
+        /// Assigns partitions like the sticky assignor, but revokes only the partitions that move, at the cost of an extra
+        /// rebalance (KIP-429).
         "cooperative-sticky" CooperativeSticky,
     }
 }

@@ -34,8 +34,8 @@ impl Owner {
 impl BrokerConfig {
     /// Validates settings that depend on each other. Returns [`ConfigError::BadValue`] if they conflict.
     pub fn check(&self) -> Result<(), ConfigError> {
-        // A fetch that waits longer than the socket timeout would time out. A fetch that waits longer than the lag time would drop
-        // the follower from the ISR of an idle partition (`KafkaConfig.validateValues`).
+        // A fetch that waits longer than the socket timeout would time out. If a fetch could wait longer than
+        // `replica.lag.time.max.ms`, followers of an idle partition would drop out of the ISR (`KafkaConfig.validateValues`).
         let wait = self.replica_fetch_wait_max;
         at_most("replica.fetch.wait.max.ms", wait, "replica.socket.timeout.ms", self.replica_socket_timeout)?;
         at_most("replica.fetch.wait.max.ms", wait, "replica.lag.time.max.ms", self.replica_lag_time_max)?;
@@ -72,16 +72,16 @@ impl ProducerConfig {
     }
 }
 
-/// The maximum `max.in.flight.requests.per.connection` for an idempotent producer. Brokers keep the metadata of this many batches
-/// per producer.
+/// The maximum `max.in.flight.requests.per.connection` for an idempotent producer. The limit equals the number of batches that a
+/// broker tracks per producer.
 const IDEMPOTENT_IN_FLIGHT: u32 = 5;
 
 impl ProducerConfig {
     /// Ensures that the other settings are compatible with idempotence (`ProducerConfig.postProcessAndValidateIdempotenceConfigs`).
     ///
     /// If idempotence is enabled only by default, a conflicting `acks` or `retries` setting disables it. Before Kafka 4.0
-    /// (`is_lenient`), a conflicting `max.in.flight.requests.per.connection` also disables it. In all other cases, a conflict
-    /// returns [`ConfigError::BadValue`] for the conflicting key.
+    /// (`is_lenient`), a conflicting `max.in.flight.requests.per.connection` also disables idempotence. In all other cases, the
+    /// method returns [`ConfigError::BadValue`] for the conflicting key.
     pub fn settle_idempotence(&mut self, is_set: bool, is_lenient: bool) -> Result<(), ConfigError> {
         // A transactional producer is always idempotent, regardless of the default, and rejects conflicting settings.
         let is_transactional = self.transactional_id.is_some();

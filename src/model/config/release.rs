@@ -2,9 +2,9 @@
 //! with the KIP or issue that introduced it. `[cluster] kafka = "3.6"` selects a release, and keys in the scenario file override
 //! the table.
 //!
-//! Invariant: every variant has at least one row. The rows for a setting are adjacent and sorted by release, and the last row that
-//! is not newer than the selected release applies. The final row for each setting matches the current default, so selecting the
-//! newest release is the same as omitting `kafka`.
+//! Invariant: every variant has at least one row. The rows for a setting are adjacent and sorted by release. The latest row at or
+//! before the selected release applies. The final row for each setting matches the current default, so selecting the newest release
+//! is the same as omitting `kafka`.
 //!
 //! Not modeled: ZooKeeper (releases 2.8 to 3.9 behave as in KRaft mode), a `metadata.version` older than the release, and the
 //! defaults of keys that have no effect in the simulator.
@@ -28,7 +28,7 @@ enum Setting {
     Key(Owner, &'static str),
 }
 
-/// The value that a setting has starting with a given release.
+/// The value of a setting from a given release onward.
 struct ReleaseRow {
     setting: Setting,
     since: Release,
@@ -116,7 +116,7 @@ const TABLE: &[ReleaseRow] = &[
     rule("min-isr-hw", release(3, 7), "on", "KAFKA-15583"),
     rule("unclean-election", OLDEST, "off", "KRaft ignores a topic's unclean.leader.election.enable"),
     rule("unclean-election", release(3, 9), "on", "KAFKA-12670"),
-    // In 2.8, an ISR shrink proposed by the leader keeps the leader epoch, and only fencing a broker bumps it.
+    // In 2.8, the leader epoch is bumped when a broker is fenced, but not when the leader shrinks the ISR.
     rule("isr-shrink-epoch", OLDEST, "raised", "shrinking the ISR bumps the leader epoch"),
     rule("isr-shrink-epoch", release(3, 6), "kept", "KAFKA-15021, KAFKA-15109"),
     rule("leader-balancing", OLDEST, "off", "only an operator can move leadership back to the preferred replicas"),
@@ -184,8 +184,7 @@ impl Release {
         variants
     }
 
-    /// Returns the configuration keys of the component `owner` whose defaults differ between releases, with their values in this
-    /// release.
+    /// Returns this release's defaults for the component `owner`. Only keys whose defaults vary between releases are included.
     pub fn defaults(self, owner: Owner, profile: Profile) -> impl Iterator<Item = (&'static str, &'static str)> {
         self.rows().filter_map(move |row| match row.setting {
             Setting::Key(whose, name) if whose == owner => Some((name, row.in_profile(profile))),

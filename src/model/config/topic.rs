@@ -15,8 +15,8 @@ config! {
         "unclean.leader.election.enable" unclean_leader_election: bool = "false" | "false",
         /// The maximum size of a log segment, in bytes.
         "segment.bytes" segment_bytes: u64 = "1073741824" | "4096" in 1024..=INT,
-        /// The log rolls a new segment when an incoming record's timestamp is this much later than that of the segment's first
-        /// record.
+        /// The log rolls a new segment when this much time has passed since the segment's first record, as measured by record
+        /// timestamps.
         "segment.ms" segment_ms: Duration = "604800000" | "60480000" in 1..=LONG,
         /// The maximum size of a segment's offset index, at 8 bytes per entry. The log rolls a new segment when the index is full.
         "segment.index.bytes" segment_index_bytes: u64 = "10485760" | "10485760" in 4..=INT,

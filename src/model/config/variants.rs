@@ -107,7 +107,7 @@ words! {
 }
 
 words! {
-    /// The way that a producer splits a batch that is too large for the topic.
+    /// The strategy that a producer uses to split a batch that is too large for the topic.
     BatchSplit {
         /// Before KAFKA-8350, the producer splits by `batch.size`. A batch smaller than `batch.size` is resent unchanged and
         /// rejected again.
@@ -118,7 +118,7 @@ words! {
 }
 
 words! {
-    /// The condition on which a producer switches partitions for records without a key.
+    /// The rule that determines when a producer switches partitions for records without a key.
     StickyPartitioner {
         /// Before 3.3, the producer switches partitions for every new batch (KIP-480).
         "per-batch" PerBatch,
@@ -128,7 +128,7 @@ words! {
 }
 
 words! {
-    /// The way that transactions are protected against delayed requests.
+    /// The mechanism that protects transactions against delayed requests.
     TransactionRules {
         /// Before KIP-890, transactions have no protection against delayed requests. A late batch either starts a hanging
         /// transaction or becomes part of the next transaction.
@@ -226,7 +226,7 @@ variants! {
     "hw-isr" hw_isr: HwIsr = Maximal,
     /// The replicas that a leader may propose for the ISR.
     "isr-eligibility" isr_eligibility: IsrEligibility = BrokerEpoch,
-    /// Whether eligible leader replicas (KIP-966) are enabled. Enabling them also enables `min-isr-hw`, which they require.
+    /// Whether eligible leader replicas (KIP-966) are enabled. This variant requires `min-isr-hw` and enables it automatically.
     "elr" elr: Switch = On,
     /// Whether a voter holds a pre-vote before incrementing the quorum epoch (KIP-996).
     "prevote" prevote: Switch = On,
@@ -263,17 +263,17 @@ variants! {
     /// Whether the log cleaner compacts part of a segment that has more keys than fit in its offset map (KAFKA-3894). If the
     /// variant is off, the cleaner stops.
     "cleaner-partial-map" cleaner_partial_map: Switch = On,
-    /// Whether the log cleaner keeps at least the header of the first batch in each leader epoch, so that followers of a compacted
-    /// log learn where the epoch started. No Kafka release keeps these headers.
+    /// Whether the log cleaner keeps at least the header of the first batch in each leader epoch. The header tells followers of a
+    /// compacted log where the epoch started. No Kafka release keeps these headers.
     "cleaner-keeps-epochs" cleaner_keeps_epochs: Switch = Off,
     /// Whether the log cleaner preserves the existing delete horizon of a batch with tombstones (KIP-534). If the variant is off,
-    /// every compaction advances the horizon, which no Kafka release does.
+    /// every compaction advances the delete horizon. No Kafka release behaves that way.
     "cleaner-keeps-horizons" cleaner_keeps_horizons: Switch = On,
     /// Whether retention is based on record timestamps (KIP-33). If the variant is off, retention is based on the segment file's
     /// modification time.
     "retention-by-record-time" retention_by_record_time: Switch = On,
-    /// Whether `min.insync.replicas` is capped at the replication factor, and the high watermark stops advancing while the ISR is
-    /// below that minimum (KAFKA-15583).
+    /// Whether the high watermark stops advancing while the ISR is smaller than `min.insync.replicas` (KAFKA-15583). The variant
+    /// also caps that minimum at the replication factor.
     "min-isr-hw" min_isr_hw: Switch = On,
     /// Whether `unclean.leader.election.enable` has any effect (KAFKA-12670). An operator can always request an unclean election.
     "unclean-election" unclean_election: Switch = On,
@@ -285,17 +285,17 @@ variants! {
     "voter-changes" voter_changes: Switch = On,
     /// The condition for completing a reassignment.
     "reassignment-end" reassignment_end: ReassignmentEnd = AllInSync,
-    /// The way that a producer splits a batch that is too large for the topic.
+    /// The strategy that a producer uses to split a batch that is too large for the topic.
     "batch-split" batch_split: BatchSplit = Halves,
-    /// The way that transactions are protected against delayed requests.
+    /// The mechanism that protects transactions against delayed requests.
     "transactions" transactions: TransactionRules = Version2,
-    /// Whether the coordinator rejects transactional offset commits from a consumer that has lost its partitions, and makes the new
-    /// owner wait for pending commits (KIP-447).
+    /// Whether the coordinator rejects transactional offset commits from a consumer that has lost its partitions (KIP-447). The
+    /// variant also makes the new owner wait for pending commits.
     "txn-offset-fencing" txn_offset_fencing: Switch = On,
     /// Whether a transaction coordinator ignores responses to markers that it sent in an earlier coordinator epoch (KAFKA-16352).
     /// If the variant is off, stale responses count as acknowledgments of the current markers.
     "marker-terms" marker_terms: Switch = On,
-    /// The condition on which a producer switches partitions for records without a key.
+    /// The rule that determines when a producer switches partitions for records without a key.
     "sticky-partitioner" sticky_partitioner: StickyPartitioner = PerBytes,
 }
 

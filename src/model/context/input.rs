@@ -17,8 +17,8 @@ pub enum Input {
     Message(Message),
     /// The time returned by `next_deadline` has been reached.
     Deadline,
-    /// An input for the heartbeat thread of a broker that is otherwise blocked on its disk. `None` means that the next heartbeat is
-    /// due, and `Some` carries the result of the previous heartbeat.
+    /// An input for a broker's heartbeat thread while the rest of the broker is blocked on disk I/O. `None` means that the next
+    /// heartbeat is due, and `Some` carries the result of the previous heartbeat.
     Heartbeat(Option<Message>),
     /// A command from the scenario.
     Command(Command),
@@ -39,7 +39,7 @@ pub enum Message {
     Response {
         /// The sender of the response.
         from: ProcessId,
-        /// The purpose of the connection that carried the response.
+        /// The purpose of the connection on which the response arrived.
         purpose: Purpose,
         /// The correlation id of the request.
         correlation: CorrelationId,

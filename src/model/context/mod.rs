@@ -103,7 +103,7 @@ pub trait DiskView {
 /// The identity and clock readings of the process that is handling an input.
 #[derive(Clone, Copy, Debug)]
 pub struct Moment {
-    /// The true simulation time, which is used only for events and is never visible to state machines.
+    /// The true simulation time, which is used only to timestamp events and is never visible to state machines.
     pub at: Instant,
     /// The process that is handling the input.
     pub process: ProcessId,
@@ -113,7 +113,7 @@ pub struct Moment {
     pub mono: Instant,
     /// The process's wall clock, which may be skewed and may jump.
     pub wall: Timestamp,
-    /// The event that triggered the input, and the request that the input belongs to.
+    /// The input's triggering event and originating request.
     pub trail: Trail,
 }
 
@@ -158,7 +158,7 @@ impl<'a> Context<'a> {
         self.moment.wall
     }
 
-    /// Returns the event that triggered the current work and the request that the work belongs to. Store the returned `Trail` with
+    /// Returns the triggering event and the originating request of the current operation. Store the returned `Trail` with
     /// any delayed operation or timer.
     #[must_use]
     pub fn trail(&self) -> Trail {
@@ -213,8 +213,7 @@ impl<'a> Context<'a> {
         self.reply_because(reply_to, response, released_by, Location::caller());
     }
 
-    /// Returns whether a connection from this process is still being established, in which case its requests have not been sent
-    /// yet.
+    /// Returns whether an outgoing connection is still being established. Requests on such a connection have not been sent yet.
     #[must_use]
     pub fn is_connecting(&self, server: ProcessId, purpose: Purpose) -> bool {
         self.out.connecting.contains(&(server, purpose))
@@ -243,7 +242,7 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Exits the process cleanly after the current input, to complete a requested shutdown.
+    /// Completes a requested shutdown by exiting the process cleanly after the current input.
     pub fn exit(&mut self) {
         if self.out.count_effect() {
             self.out.effects.push(Effect::Exit);

@@ -1,4 +1,4 @@
-//! The output of one call of `step`, which consists of events and messages. This module also counts the call's side effects, so
+//! The events and messages produced by one call to `step`. This module also counts the call's side effects, so
 //! that a process can crash partway through the call.
 //!
 //! The `Context` fills the outbox, and the simulator drains it.
@@ -27,12 +27,12 @@ pub enum Effect {
     },
     /// A server closes the connection on which a request arrived.
     Disconnect {
-        /// The request whose connection is closed.
+        /// The request that arrived on the connection being closed.
         reply_to: ReplyTo,
     },
     /// A server closes the connection on which a request arrived, because the client failed to authenticate.
     RefuseLogin {
-        /// The request whose connection is closed.
+        /// The request that arrived on the connection being closed.
         reply_to: ReplyTo,
         /// The event that reports the authentication failure.
         cause: Step,
@@ -85,11 +85,11 @@ pub enum Payload {
 ///
 /// Each disk operation and each sent message counts as one side effect. After side effect number `last_effect`, the process keeps
 /// running until it attempts another side effect. The process crashes at that point, and the outbox drops the attempted operation
-/// and everything after it. Every completed side effect is therefore reported, provided that the state machine emits the
-/// corresponding event before it attempts the next operation.
+/// and everything after it. Every completed side effect is therefore reported, as long as its event is emitted before the next
+/// operation.
 #[derive(Debug, Default)]
 pub struct Outbox {
-    /// The events emitted so far, each with the source location that emitted it.
+    /// The events emitted so far, each with its location in the source code.
     pub events: Vec<(Event, &'static Location<'static>)>,
     /// The side effects produced so far.
     pub effects: Vec<Effect>,
@@ -99,7 +99,7 @@ pub struct Outbox {
     pub effect_count: u32,
     /// The one-based number of the last side effect that completes before a crash, or `None` if no crash is planned.
     pub last_effect: Option<u32>,
-    /// Whether the process has crashed by attempting a side effect after `last_effect`.
+    /// Whether the process has crashed, which happens when it attempts a side effect after `last_effect`.
     pub is_dead: bool,
     /// The process's connections that are still being established.
     pub connecting: Vec<(ProcessId, Purpose)>,

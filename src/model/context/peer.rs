@@ -9,8 +9,8 @@ use crate::protocol::Response;
 use crate::security::Peer;
 
 impl Context<'_> {
-    /// Returns the client whose request is being handled. Returns `None` if security is disabled, or if the sender is a server or
-    /// the operator, both of which have unrestricted access.
+    /// Returns the client whose request is being handled. Returns `None` if security is disabled. Also returns `None` for servers
+    /// and the operator, which have unrestricted access.
     #[must_use]
     pub fn peer(&self) -> Option<&Arc<Peer>> {
         self.out.peer.as_ref()

@@ -19,7 +19,7 @@ use crate::time::Timestamp;
 pub struct ServiceCall {
     /// The index of the client within the process.
     pub client: u8,
-    /// A number that is unique within the process and matches the call to its reply.
+    /// An ID that links the call to its reply and is unique within the process.
     pub number: u32,
     pub call: ClientCall,
 }
@@ -54,7 +54,7 @@ pub enum ClientCall {
     Resume(Vec<NamedPartition>),
     /// Polls a consumer. The reply arrives when a record, an error or another notification is available.
     Poll,
-    /// Signals that the rebalance listener has returned, so the consumer can finish revoking the partitions.
+    /// Signals that the rebalance listener has returned. The consumer can then finish revoking the partitions.
     ListenerReturned,
     /// Stores offsets for a consumer's next commit.
     Store(Vec<OffsetToCommit>),

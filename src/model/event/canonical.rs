@@ -1,8 +1,8 @@
 //! The canonical encoding of events, a fixed little-endian binary format. Trace files store events in this encoding, and the trace
 //! hash is computed over the encoded bytes.
 //!
-//! Invariant: the encoding depends only on values. Every variant has a fixed numeric tag (never its position in an enum), lengths
-//! are encoded as `u64`, and decoding returns the value that was encoded.
+//! Invariant: the encoding depends only on values. Every variant has a fixed numeric tag that is independent of its position in the
+//! enum. Lengths are encoded as `u64`, and every value survives a round trip unchanged.
 
 use std::sync::Arc;
 
@@ -398,8 +398,8 @@ impl Field for FileName {
     }
 }
 
-/// Returns the number that identifies the kind of segment file (log or index) in the encoding. The number is added to the file
-/// name's base tag.
+/// Returns the number that identifies the kind of segment file (log or index) in the encoding. This number is added to the base tag
+/// of the file name to form the encoded tag.
 fn number_of(part: Part) -> u8 {
     match part {
         Part::Batches => 0,

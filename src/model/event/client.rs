@@ -58,7 +58,7 @@ facts! {
         /// A producer rejected a record because the topic's metadata was not available within `max.block.ms`.
         [509] SendRefused { send: SendId, code: ErrorCode }
             Refused "cannot queue a record: {code}"
-        /// A consumer detected that a new leader had truncated records that the consumer had already read (KIP-320).
+        /// A consumer detected log truncation: the new leader lacks records that the consumer had already read (KIP-320).
         [510] TruncationDetected { partition: TopicPartition, position: Offset, end: Offset }
             Cut "detects that {partition} was truncated to offset {end}, below its position {position}"
         /// A consumer could not read from its current position and reported the error to its application.
@@ -76,7 +76,7 @@ facts! {
         /// A consumer received an error indicating that it is no longer a member of its group.
         [515] MembershipLost { group: GroupId, member: MemberId, code: ErrorCode }
             Refused "is no longer a member of group {group}: {code}"
-        /// A consumer was assigned partitions in addition to the partitions that it already owns (the rebalance listener's
+        /// A consumer was assigned new partitions, in addition to any that it already owns (the rebalance listener's
         /// `onPartitionsAssigned`).
         [516] PartitionsAssigned { group: GroupId, epoch: i32, partitions: Arc<Vec<TopicPartition>> }
             Change "is assigned {partitions}"
@@ -148,10 +148,10 @@ fn quoted_key(record: &SentRecord, partition: TopicPartition, ctx: TextContext<'
     record.key.as_ref().map_or_else(|| "a record".to_owned(), |key| format!("\"{}\"", ctx.key(partition, Some(key))))
 }
 
-/// Returns the quoted key of the record that `event` is about, by searching backward for the event that sent the record.
+/// Returns the quoted key of the record that `event` refers to. The key is found by searching backward for the record's send event.
 fn sent_key(send: SendId, partition: TopicPartition, event: &Event, ctx: TextContext<'_>) -> String {
-    // A record is passed to the producer shortly before the request that carries it is sent. A record that timed out in the
-    // producer has no such request.
+    // The application passes a record to the producer shortly before the Produce request is sent. No request exists for a record
+    // that timed out in the producer.
     let starts = [event.trail.origin.some(), Some(event.step)].into_iter().flatten();
     let steps = starts.flat_map(|start| (start.0.saturating_sub(SEARCHED_MAX)..=start.0).rev());
     let mut earlier = steps.filter_map(|step| event_at(ctx.events, Step(step)));
@@ -293,7 +293,7 @@ pub enum Acks {
 
 tagged_enum!(Acks { 0 None "acks=0", 1 Leader "acks=1", 2 All "acks=all" });
 
-/// A record as the application passed it to the producer.
+/// A record in the form in which the application passed it to the producer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SentRecord {
     pub key: Option<Bytes>,
@@ -321,7 +321,7 @@ pub struct PollFacts {
 
 record_fields!(PollFacts { partition, records, position, high_watermark });
 
-/// An offset commit as the consumer sent it.
+/// The contents of a consumer's offset commit request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommitFacts {
     pub group: GroupId,

@@ -10,13 +10,14 @@
 //! * `Change "…"` specifies the event's [`Mark`](super::Mark) and text. The text is printed after the process name, so it starts
 //!   with a verb in the present tense. Fields are formatted with [`NamedDisplay`](super::text::NamedDisplay).
 //! * `(name = value, …)` after the text defines additional format arguments or overrides how a field is formatted.
-//! * `= function(…)` can replace the mark and the text. The function must return an [`EventText`](super::EventText).
+//! * `= function(…)` can be written in place of the `Mark` and the text. The function must return an
+//!   [`EventText`](super::EventText).
 //! * `beat(condition)` at the end determines whether the event is a key event (see [`Event::is_beat`](super::Event::is_beat)). By
 //!   default, every event is a key event.
 //!
-//! The expressions in an entry can access the event's fields by reference. They can also use the two names declared in `|…|` at the
-//! top of the list, which refer to the event and its [`TextContext`](super::text::TextContext). The `beat` condition cannot use the
-//! context.
+//! The expressions in an entry can access the event's fields by reference. The expressions can also use the two names declared in
+//! `|…|` at the top of the list. These names refer to the event and its [`TextContext`](super::text::TextContext). The `beat`
+//! condition cannot use the context.
 
 /// Declares an enum of events with fixed tags, a canonical encoding, display texts and glossary entries.
 macro_rules! facts {

@@ -13,7 +13,7 @@ use crate::ids::ProcessId;
 facts! {
     /// Faults that are deliberately injected into the simulation.
     "fault" FaultFact |event, ctx| {
-        /// A fault fired. `target` is the process that the fault's target resolved to, if any.
+        /// A fault fired. `target` is the process that the fault selected, if any.
         [600] FaultStruck { fault: FaultIndex, target: Option<ProcessId> }
             Fault "fault: {fault}{target}" (target = optional(*target, |target| format!(" [{}]", ctx.names.process(target))))
         /// A fault ended.

@@ -10,8 +10,8 @@ use crate::ids::{LeaderEpoch, Offset, PartitionIndex, Step, TopicPartition};
 
 /// A consumer group's ID (`group.id`).
 pub type GroupId = Arc<String>;
-/// A member's ID within its group. The coordinator assigns the ID in the classic protocol, and the member chooses the ID in the
-/// consumer protocol (KIP-848).
+/// A member's ID within its group. In the classic protocol, the coordinator assigns the ID. In the consumer protocol (KIP-848), the
+/// member chooses its own ID.
 pub type MemberId = Arc<String>;
 /// The instance ID of a static member (`group.instance.id`, KIP-345).
 pub type InstanceId = Arc<String>;
@@ -43,16 +43,16 @@ facts! {
         /// The coordinator removed a member from a consumer group.
         [805] MemberLeft { group: GroupId, member: MemberId, why: LeaveReason }
             Lost "removes {member} from group {group}: {why}"
-        /// A consumer group received a new assignment. The group leader computes the assignment in the classic protocol, and the
-        /// coordinator computes a target assignment in the consumer protocol (KIP-848).
+        /// A consumer group received a new assignment. In the classic protocol, the group leader computes the assignment. In the
+        /// consumer protocol (KIP-848), the coordinator computes a target assignment.
         [806] AssignmentDecided { group: GroupId, assignment: Arc<AssignmentFacts> }
             Change "sets assignment {epoch} of group {group} ({assignor}): {shares}"
             (epoch = assignment.epoch, assignor = assignment.assignor.as_str(), shares = shares_text(assignment, ctx))
         /// A group member advanced to a new epoch, in which it may own the partitions in `owned` (KIP-848).
         [807] MemberReconciled { group: GroupId, member: MemberId, epoch: i32, owned: Arc<Vec<TopicPartition>> }
             Change "moves {member} of group {group} to epoch {epoch} with {owned}"
-        /// A consumer group's offset was committed. `decided` is the step at which the coordinator accepted the offset. The step is
-        /// unset if a previous coordinator accepted the offset as part of a transaction.
+        /// A consumer group's offset was committed. `decided` is the step at which the coordinator accepted the offset. The field
+        /// is unset if a previous coordinator accepted the offset as part of a transaction.
         [808] OffsetCommitted { group: GroupId, partition: TopicPartition, offset: Offset, member: MemberId, epoch: i32, decided: Step }
             Change "commits offset {offset} of {partition} for group {group}"
         /// The coordinator rejected an offset commit.
@@ -75,8 +75,8 @@ facts! {
         /// A group was converted between the classic protocol and the consumer protocol (KIP-848).
         [814] GroupProtocolChanged { group: GroupId, to: GroupKind }
             Change "converts group {group} to the {to} protocol"
-        /// A coordinator loaded a consumer group, including its members and their partitions. The loaded state overrides any
-        /// decisions of a previous coordinator that were never written or were lost after being written.
+        /// A coordinator loaded a consumer group, including its members and their partitions. Any changes by a previous coordinator
+        /// are discarded if they were never written to the log or were later lost.
         [815] GroupLoaded { group: GroupId, kind: GroupKind, state: GroupState, members: Arc<AssignmentFacts> }
             Change "loads group {group} in epoch {epoch} with {members}"
             (members = members_text(members), epoch = members.epoch)

@@ -6,8 +6,8 @@
 //!  packers c1-1.1          the member c1-1.1; the suffixes `target` and `current` denote the member's assignments
 //! ```
 //!
-//! Invariant: this module formats every key, so that event lines, explanations, the terminal UI and `dump` all display a key in the
-//! same way.
+//! Invariant: every record key is formatted by this module, so that event lines, explanations, the terminal UI and `dump` all
+//! display a key in the same way.
 
 use super::canonical::{Field, unknown};
 use super::{GroupKey, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, TransactionalId};
@@ -63,7 +63,7 @@ impl Keys {
         }
     }
 
-    /// Formats a record key as text of at most `most` characters.
+    /// Formats a record key as text, using `most` as the character limit.
     #[must_use]
     pub fn words(self, key: &[u8], most: usize) -> String {
         if self == Self::Transactions
@@ -104,15 +104,15 @@ pub fn escaped(bytes: &[u8]) -> String {
     text
 }
 
-/// Returns whether a terminal displays the character without any side effects.
+/// Returns whether the character is safe to print to a terminal.
 #[must_use]
 pub fn is_plain(letter: char) -> bool {
     let turns_text_round = matches!(letter, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     !letter.is_control() && !turns_text_round
 }
 
-/// Formats bytes as text if they are valid UTF-8 without a zero byte, and as hexadecimal digits otherwise. The result is truncated
-/// to `most` characters.
+/// Formats bytes as text if they are valid UTF-8 without a zero byte, and as hexadecimal digits otherwise. The `most` parameter
+/// limits the number of characters in the result.
 #[must_use]
 pub fn readable(bytes: &[u8], most: usize) -> String {
     // Binary-encoded numbers usually contain zero bytes, whereas text does not.

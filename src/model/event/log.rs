@@ -52,8 +52,8 @@ facts! {
         [208] HighWatermarksCheckpointed { partitions: u32 }
             Change "checkpoints {marks}" (marks = counted(*partitions, "high watermark"))
             beat(false)
-        /// A broker fenced a log because a change to the log's files failed partway through. The log accepts no appends until the
-        /// broker restarts (KAFKA-10778).
+        /// A broker blocked writes to a log because an update to the log's files failed partway through. The log accepts no appends
+        /// until the broker restarts (KAFKA-10778).
         [209] LogFenced { partition: TopicPartition, end: Offset, why: Arc<String> }
             Fault "fences its log of {partition} at offset {end}: {why}" (why = ctx.names.message(why))
         /// A replica's log files are damaged beyond recovery. The broker leaves the files untouched and takes the replica offline.
@@ -77,8 +77,8 @@ facts! {
         /// A replica's log was deleted because the topic was deleted or the partition was reassigned.
         [215] LogDeleted { partition: TopicPartition }
             Cut "deletes its log of {partition}"
-        /// A replica looked up an offset both through a segment's index and by scanning the segment, so that a check can compare
-        /// the results.
+        /// A replica looked up an offset twice, once with a segment's index and once with a scan, so that a check can compare the
+        /// results.
         [216] IndexProbed { probe: Arc<IndexProbe> }
             Change "looks up offset {offset} of {partition} by index and by scan"
             (offset = probe.offset, partition = ctx.names.partition(probe.partition))
@@ -147,7 +147,7 @@ fn batch_text(batch: &BatchFacts, partition: TopicPartition, ctx: TextContext<'_
     format!("in epoch {} ({keys})", batch.leader_epoch.0)
 }
 
-/// The properties of a record batch that checks and views need.
+/// The properties of a record batch that are needed by checks and views.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BatchFacts {
     /// The offset of the first record in the batch.
@@ -226,7 +226,7 @@ impl NamedDisplay for RecoveryFacts {
     }
 }
 
-/// The results of one lookup, performed both through the index and by a scan.
+/// The results of an index lookup and of the equivalent scan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IndexProbe {
     pub partition: TopicPartition,
@@ -329,7 +329,7 @@ pub struct CleanedFacts {
     pub kept: u32,
     /// The records that were removed, in offset order.
     pub dropped: Vec<(Offset, CleaningReason)>,
-    /// The base offset and delete horizon of each batch whose tombstones were assigned a horizon in this pass (KIP-534).
+    /// The delete horizons that were set in this pass, each with the base offset of its batch (KIP-534).
     pub horizons: Vec<(Offset, Timestamp)>,
     pub bytes_before: u64,
     pub bytes_after: u64,

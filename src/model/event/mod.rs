@@ -1,5 +1,5 @@
-//! All events that can occur in a run, with one file per category. Each event is declared in one place, together with its trace
-//! tag, its fields, its display text and the doc comment that appears in the book's glossary (see [`mod@facts`]).
+//! All events that can occur in a run, with one file per category. A single declaration defines each event's trace tag, fields,
+//! display text and doc comment. The doc comment appears in the book's glossary (see [`mod@facts`]).
 //!
 //! Checks, views, explanations, exports and the trace hash observe the state machines only through these events.
 //!
@@ -100,8 +100,8 @@ impl Event {
         })
     }
 
-    /// Returns a one-line description of the event. `events` holds the run's retained events, starting at step 0, and is used to
-    /// look up the event that sent a message or a record.
+    /// Returns a one-line description of the event. `events` holds the run's retained events, starting at step 0. The method
+    /// searches them for the send event of a message or a record.
     #[must_use]
     pub fn text(&self, names: &Names, events: &[Self]) -> EventText {
         self.fact.text(self, TextContext { names, events })

@@ -14,7 +14,7 @@ use crate::ids::{CorrelationId, LeaderEpoch, Offset, ProcessId, Step, TopicParti
 use crate::security::{Access, Identity};
 use crate::time::Duration;
 
-// Few network events are key events, because the process that handles a message emits a separate event for its effect or error.
+// Few network events are key events, because the receiver of a message reports the outcome in a separate event.
 facts! {
     /// Connections and messages.
     "network" NetworkFact |event, ctx| {
@@ -71,8 +71,8 @@ facts! {
         /// A server denied all or part of a request because the client lacks the required permission.
         [111] AccessDenied { client: ProcessId, denial: Arc<DenialFacts>, is_repeated: bool }
             Refused "denies a request from {client}: {denial}" beat(!*is_repeated)
-        /// One end of a new connection rejected the other end's certificate. According to the rejecting process's clock, the
-        /// certificate expired `off_ms` milliseconds ago, or is not yet valid if `off_ms` is negative.
+        /// One end of a new connection rejected the other end's certificate. The certificate expired `off_ms` milliseconds ago,
+        /// according to the clock of the process that rejected it. A negative value means that the certificate is not yet valid.
         [112] CertificateRefused { peer: ProcessId, holder: Arc<String>, off_ms: i64, is_repeated: bool }
             Refused "rejects the certificate of {holder}, which {why} by the local clock"
             (holder = shown(holder), why = invalidity(*off_ms))
@@ -111,7 +111,7 @@ pub struct MessageFacts {
     pub partition: Option<TopicPartition>,
     /// The offset that the message carries for `partition`. A Fetch request carries the fetch offset, and a Produce response
     /// carries the base offset. A Fetch response carries the first batch's base offset, or the high watermark if the response has
-    /// no batches. If `diverging` is set, a Fetch response carries the end offset of that epoch instead.
+    /// no batches. If `diverging` is set, a Fetch response carries the end offset of the diverging epoch instead.
     pub offset: Option<Offset>,
     /// In a Fetch response, the last epoch that the leader's log and the fetcher's log have in common. The logs diverge at the end
     /// of that epoch.
@@ -196,7 +196,7 @@ pub enum Purpose {
 }
 
 impl Purpose {
-    /// Returns the tag byte used in traces. For a service's connections, the client number follows the tag.
+    /// Returns the tag byte used in traces. For a service's connections, the tag is followed by the client's index.
     fn tag(self) -> u8 {
         match self {
             Self::Client => 0,
@@ -214,8 +214,7 @@ impl Purpose {
         }
     }
 
-    /// Returns a number that identifies the connection's purpose, so that connections with different purposes get independent
-    /// random choices.
+    /// Returns a numeric code for the connection's purpose. The code keeps random choices independent across purposes.
     #[must_use]
     pub fn number(self) -> u64 {
         u64::from(self.tag()) | u64::from(self.service_client().unwrap_or(0)) << u8::BITS
@@ -244,7 +243,7 @@ impl Purpose {
         matches!(self, Self::Coordinator | Self::ServiceCoordinator(_))
     }
 
-    /// Returns the number of the service client that opened the connection, if any.
+    /// If one of a service's clients opened the connection, returns the index of that client.
     #[must_use]
     pub fn service_client(self) -> Option<u8> {
         match self {

@@ -13,11 +13,11 @@ facts! {
         /// A controller was elected leader of the metadata quorum.
         [450] QuorumLeaderElected { epoch: LeaderEpoch }
             Elected "becomes leader of the metadata quorum in {epoch}"
-        /// The metadata log is committed below offset `end`, which means that a majority of the voters have those records on disk.
+        /// All metadata records below offset `end` are committed, which means that a majority of the voters have them on disk.
         [452] MetadataCommitted { end: Offset, epoch: LeaderEpoch }
             Change "commits the metadata log below offset {end}"
             beat(false)
-        /// A broker applied the metadata log below offset `end`.
+        /// A broker applied all metadata records below offset `end`.
         [453] MetadataApplied { end: Offset }
             Change "applies the metadata log below offset {end}"
             beat(false)
@@ -31,7 +31,7 @@ facts! {
                 // The election or the resignation is already a key event.
                 QuorumRole::Leader | QuorumRole::Resigned | QuorumRole::Unattached => false,
             })
-        /// A voter voted for a candidate in an epoch and persisted the vote to disk.
+        /// A voter granted its vote for an epoch to a candidate and persisted the vote to disk.
         [455] VoteCast { epoch: LeaderEpoch, candidate: VoterKey }
             Change "votes for {candidate} in {epoch}" (candidate = candidate.voter)
             // Every candidate votes for itself.
@@ -52,14 +52,14 @@ facts! {
                 record = optional((voters.offset.0 > 0).then_some(voters.offset), |offset| format!(" from offset {offset}")),
             )
             beat(voters.offset.0 > 0 && matches!(event.process, ProcessId::Controller(_)))
-        /// A server wrote a snapshot of the metadata log below offset `end`.
+        /// A server wrote a snapshot that covers all metadata records below offset `end`.
         [459] SnapshotTaken { end: Offset, epoch: LeaderEpoch, bytes: u64 }
             Change "writes a metadata snapshot at offset {end} ({bytes} bytes)"
             beat(false)
         /// A server replaced its metadata log with a snapshot fetched from another server. The log now starts at offset `end`.
         [460] SnapshotInstalled { end: Offset, epoch: LeaderEpoch, from: ProcessId }
             Change "replaces its metadata log with {from}'s snapshot at offset {end}"
-        /// An observer controller caught up with the metadata log far enough to become a voter.
+        /// An observer controller replicated enough of the metadata log to become a voter.
         [461] VoterCaughtUp { voter: VoterKey }
             Change "sees that {voter} has caught up and can become a voter" (voter = voter.voter)
     }

@@ -61,8 +61,9 @@ facts! {
         [313] StableOffsetHeld { partition: TopicPartition, offset: Offset }
             Change "holds read_committed consumers at offset {offset} of {partition} until a transaction ends"
             beat(false)
-        /// A leader dropped the response to a request with several transaction markers. Apache Kafka also never responds when the
-        /// last markers are for partitions that the broker no longer has and the other markers are written immediately.
+        /// A leader dropped the response to a request with several transaction markers. Apache Kafka behaves the same way. The
+        /// response is lost if the broker no longer hosts the partitions of the last markers and writes the other markers
+        /// immediately.
         [314] MarkersUnanswered { coordinator: ProcessId, markers: u32 }
             Refused "never acknowledges {markers} from {coordinator}, because the last marker is for a missing partition"
             (markers = counted(*markers, "transaction marker"))

@@ -75,7 +75,7 @@ impl EventText {
     }
 }
 
-/// The data that an event's text can use in addition to the event's fields.
+/// The context that is available for formatting an event, in addition to the event's own fields.
 #[derive(Clone, Copy)]
 pub(super) struct TextContext<'a> {
     pub(super) names: &'a Names,
@@ -216,7 +216,7 @@ impl NamedDisplay for Vec<TopicPartition> {
     }
 }
 
-/// Formats an optional value with the function `words`, or returns an empty string if the value is `None`.
+/// Formats an optional value by calling the `words` callback. Returns an empty string for `None`.
 pub(super) fn optional<T>(value: Option<T>, words: impl FnOnce(T) -> String) -> String {
     value.map_or_else(String::new, words)
 }

@@ -54,7 +54,7 @@ facts! {
         /// A byte in a file was corrupted on disk.
         [712] DiskCorrupted { file: FilePath, at: u64 }
             Lost "suffers disk corruption at byte {at} of {file}"
-        /// A disk operation failed, stalled or reported a false result.
+        /// A disk operation failed, stalled or returned an incorrect result.
         [713] DiskFaulted { file: FilePath, fault: DiskFault }
             Fault "{fault} {file}"
         /// A process completed its controlled shutdown.
@@ -99,7 +99,7 @@ fn signed(us: i64) -> String {
     format!("{sign}{}", Duration(us.unsigned_abs()))
 }
 
-/// The kind of a crash, which determines what data is lost.
+/// The type of crash, which determines what data is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CrashKind {
     /// Only the process's memory is lost, and all written bytes survive.

@@ -1,4 +1,4 @@
-//! Fetch (API 1), which consumers use to read records, followers use to replicate, and brokers use to follow the metadata log.
+//! The Fetch API (1). Consumers use it to read records, followers to replicate partitions, and brokers to follow the metadata log.
 //!
 //! Kafka differs: the simulator has no fetch sessions (KIP-227), so every request lists all of its partitions.
 
@@ -45,8 +45,8 @@ pub struct ReplicaState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FetchPartition {
     pub partition: TopicPartition,
-    /// The sender's current leader epoch. The leader rejects a request with a different epoch (KIP-320), and `None` skips the
-    /// check.
+    /// The sender's current leader epoch. The leader rejects a request with a different epoch (KIP-320). A value of `None` skips
+    /// the check.
     pub current_leader_epoch: Option<LeaderEpoch>,
     /// The first offset to return. A fetch from a replica acknowledges all records below this offset.
     pub fetch_offset: Offset,
@@ -104,7 +104,7 @@ pub struct LeaderIdAndEpoch {
 
 impl FetchedPartition {
     /// Returns the offset to show in the trace. The result is the divergence offset if there is one, and otherwise the first
-    /// batch's base offset. If there are no batches either, the result is the high watermark.
+    /// batch's base offset. If neither exists, the result is the high watermark.
     fn telling_offset(&self) -> Offset {
         let diverging = self.diverging_epoch.map(|diverging| diverging.end_offset);
         let first = self.batches.first().and_then(|batch| base_offset_of(batch));

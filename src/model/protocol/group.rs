@@ -80,7 +80,8 @@ pub struct JoinGroupResponse {
     pub member: MemberId,
     /// All members and their subscriptions. Only the group leader receives a non-empty list.
     pub members: Vec<(MemberId, Option<InstanceId>, Subscription)>,
-    /// Whether the group leader should skip computing an assignment, because it is a static member that has restarted (KIP-814).
+    /// Whether the group leader should skip computing an assignment. The flag is set when the leader is a restarted static member
+    /// (KIP-814).
     pub skip_assignment: bool,
 }
 
@@ -144,8 +145,7 @@ pub struct ConsumerGroupHeartbeatRequest {
     pub group: GroupId,
     /// The member id, which the member generates itself.
     pub member: MemberId,
-    /// The member epoch. A value of 0 joins the group, -1 leaves the group, and -2 means that a static member is leaving
-    /// temporarily.
+    /// The member epoch. A member sends 0 to join the group and -1 to leave it. A static member sends -2 to leave temporarily.
     pub epoch: i32,
     /// The `group.instance.id` of a static member.
     pub instance: Option<InstanceId>,
@@ -300,8 +300,8 @@ refused! {
     },
     JoinGroupRequest: |request, code| JoinGroupResponse {
         error: Some(code),
-        // A value of -1 means that there is no generation (`JoinGroupResponse.json`). The member cannot mistake that value for a
-        // valid generation.
+        // A value of -1 means that there is no generation (`JoinGroupResponse.json`). A member cannot mistake -1 for a valid
+        // generation.
         generation: -1,
         protocol: None,
         leader: MemberId::default(),

@@ -93,7 +93,7 @@ pub struct OffsetDeleteRequest {
 pub struct OffsetDeleteResponse {
     /// The top-level error, if any.
     pub error: Option<ErrorCode>,
-    /// The error for each partition, which is GROUP_SUBSCRIBED_TO_TOPIC if a member is still subscribed to the topic.
+    /// The error for each partition, such as GROUP_SUBSCRIBED_TO_TOPIC if a member is still subscribed to the topic.
     pub partitions: Vec<(NamedPartition, Option<ErrorCode>)>,
 }
 

@@ -21,7 +21,7 @@ pub struct MetadataRequest {
 pub struct MetadataResponse {
     /// The brokers that are not fenced.
     pub brokers: BrokerSet,
-    /// The requested topics in request order, followed by all other topics if the request set `all`.
+    /// The requested topics in request order, followed by all other topics if the request's `all` flag was set.
     pub topics: Vec<MetadataTopic>,
 }
 
@@ -49,7 +49,7 @@ pub struct MetadataPartition {
     /// Kafka differs: Kafka returns `elr` and `last_known_elr` in the DescribeTopicPartitions response (API 75), which is not
     /// modeled.
     pub elr: BrokerSet,
-    /// The last known leader, which is set while no replica is in sync or eligible.
+    /// The last known leader, which is set only while the ISR and the ELR are both empty.
     pub last_known_elr: BrokerSet,
 }
 

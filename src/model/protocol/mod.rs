@@ -259,7 +259,7 @@ apis! { $
         30 CreateAcls "create-acls" "create ACLs": CreateAclsRequest => CreateAclsResponse,
         31 DeleteAcls "delete-acls" "delete ACLs": DeleteAclsRequest => DeleteAclsResponse,
         51 AlterUserScramCredentials "alter-user-scram-credentials" "alter passwords": AlterUserScramCredentialsRequest => AlterUserScramCredentialsResponse,
-        /// Wraps a client request that a broker forwards together with the client's principal.
+        /// Wraps a forwarded client request together with the client's principal.
         58 Envelope "envelope" "envelope": EnvelopeRequest => EnvelopeResponse,
     }
     Quorum {
@@ -305,8 +305,7 @@ apis! { $
     }
 }
 
-// A ConsumerGroupHeartbeat request is twice as large as any other request and is rare, so it is boxed to keep the `Request` enum
-// small.
+// ConsumerGroupHeartbeat requests are rare and twice as large as any other request. Boxing them keeps the `Request` enum small.
 impl From<ConsumerGroupHeartbeatRequest> for Request {
     fn from(request: ConsumerGroupHeartbeatRequest) -> Self {
         Self::ConsumerGroupHeartbeat(Box::new(request))

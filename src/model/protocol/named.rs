@@ -24,7 +24,7 @@ impl Request {
         }
     }
 
-    /// Returns the group that the request is sent on behalf of, if any.
+    /// Returns the consumer group that the request belongs to, if any.
     #[must_use]
     pub fn group(&self) -> Option<&str> {
         let group = match self {

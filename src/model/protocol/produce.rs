@@ -15,8 +15,8 @@ use super::LeaderIdAndEpoch;
 pub struct ProduceRequest {
     /// The transactional id, if the producer is transactional.
     pub transactional_id: Option<TransactionalId>,
-    /// Whether the client adds partitions to its transaction itself, as all clients did before KIP-890. If the client adds the
-    /// partitions, the leader does not.
+    /// Whether the client adds partitions to its transaction itself, as all clients did before KIP-890. When this flag is set, the
+    /// leader never adds partitions on the client's behalf.
     pub adds_own_partitions: bool,
     /// The acknowledgments that the leader waits for before responding. With [`Acks::None`], the leader sends no response.
     pub acks: Acks,

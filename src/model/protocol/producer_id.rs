@@ -10,8 +10,8 @@ use crate::time::Duration;
 /// A request for a producer id or a new producer epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InitProducerIdRequest {
-    /// The transactional id, if any. The transaction coordinator must handle a request that has a transactional id, and any broker
-    /// can handle other requests.
+    /// The transactional id, if any. A request with a transactional id must go to the transaction coordinator. Any broker can
+    /// handle a request without one.
     pub transactional_id: Option<TransactionalId>,
     /// The value of `transaction.timeout.ms`.
     pub timeout: Duration,

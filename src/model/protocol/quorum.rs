@@ -22,8 +22,8 @@ pub struct VoteRequest {
     pub last_epoch: Option<LeaderEpoch>,
     /// The candidate's log end offset.
     pub last_offset: Offset,
-    /// Whether this request is a pre-vote (KIP-996). A pre-vote asks whether the voter would grant its vote, and changes the state
-    /// of neither node.
+    /// Whether this request is a pre-vote (KIP-996). A pre-vote asks whether the voter would grant its vote, without changing the
+    /// state of either node.
     pub pre_vote: bool,
 }
 
@@ -33,7 +33,7 @@ pub struct VoteResponse {
     pub error: Option<ErrorCode>,
     /// The voter's epoch.
     pub epoch: LeaderEpoch,
-    /// The leader of the voter's epoch, if known.
+    /// The leader in the voter's current epoch, if known.
     pub leader: Option<ProcessId>,
     pub granted: bool,
 }
@@ -62,7 +62,7 @@ pub struct QuorumEpochResponse {
     pub error: Option<ErrorCode>,
     /// The voter's epoch.
     pub epoch: LeaderEpoch,
-    /// The leader of the voter's epoch, if known.
+    /// The leader in the voter's current epoch, if known.
     pub leader: Option<ProcessId>,
 }
 
@@ -105,7 +105,7 @@ pub struct FetchSnapshotResponse {
     pub error: Option<ErrorCode>,
     /// The epoch of the responding server.
     pub epoch: LeaderEpoch,
-    /// The leader of the responding server's epoch, if known.
+    /// The leader in the responding server's current epoch, if known.
     pub leader: Option<ProcessId>,
     pub snapshot: SnapshotId,
     /// The size of the whole snapshot in bytes.

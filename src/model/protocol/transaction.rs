@@ -271,7 +271,7 @@ impl Field for WriteTxnMarkersRequest {
     }
 }
 
-/// The flag that indicates that another marker follows.
+/// The flag indicating that another marker follows.
 const ANOTHER_MARKER: u8 = 2;
 
 impl Field for TxnOffsetCommitRequest {

@@ -71,7 +71,7 @@ impl RecordBatch {
         times
     }
 
-    /// Returns a summary of the batch for events. A batch that no leader has appended yet is reported with epoch 0.
+    /// Returns a summary of the batch for events. If the batch has not been appended yet, its leader epoch is reported as 0.
     #[must_use]
     pub fn facts(&self) -> BatchFacts {
         let of_record = |record: &Record| RecordFacts {
@@ -85,7 +85,7 @@ impl RecordBatch {
     }
 }
 
-/// Decodes only the parts of a verified batch that events need.
+/// Decodes just enough of a verified batch to describe it in an event.
 ///
 /// Returns the same errors as [`RecordBatch::decode`], but does not verify the checksum.
 pub fn facts_of(header: &BatchHeader, bytes: &Bytes) -> Result<BatchFacts, StorageError> {

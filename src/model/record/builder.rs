@@ -14,7 +14,7 @@ use super::wire::{NewBody, put_record, size_of_record};
 use crate::ids::Offset;
 use crate::time::Timestamp;
 
-/// Record headers in the form that applications supply.
+/// The headers of a record, as supplied by an application.
 type Headers = [(String, Option<Bytes>)];
 
 /// A builder for an uncompressed batch with base offset 0, no leader epoch and no producer id.
@@ -45,7 +45,7 @@ impl BatchBuilder {
         Self { bytes, attributes, base_timestamp: first_timestamp, max_timestamp: Timestamp::NONE, count: 0 }
     }
 
-    /// Appends a record, whose offset is the number of records already in the batch.
+    /// Appends a record. The record's offset equals the number of records already in the batch.
     pub fn append(&mut self, timestamp: Timestamp, key: Option<&[u8]>, value: Option<&[u8]>, headers: &Headers) {
         put_record(self.body(timestamp, key, value), headers, &mut self.bytes);
         self.max_timestamp = self.max_timestamp.max(timestamp);
@@ -109,8 +109,8 @@ impl BatchBuilder {
 /// Encodes a batch from a header and records, using the compression type in the header's attributes. The function computes the size
 /// and checksum.
 ///
-/// The record offsets must be within the header's offset range. The record timestamps are the producer's timestamps, which are
-/// encoded even with LogAppendTime, although consumers then use the header's timestamp.
+/// The record offsets must be within the header's offset range. Each record is encoded with the producer's timestamp. With
+/// LogAppendTime, consumers use the header's timestamp instead.
 #[must_use]
 pub fn encode(header: &BatchHeader, records: &[Record]) -> Bytes {
     let mut bytes = vec![0; HEADER_BYTES];

@@ -4,9 +4,9 @@
 //! therefore keep their offsets, and the producer's next expected sequence number does not change. A batch with no remaining
 //! records is either removed or kept as an empty header.
 //!
-//! When a batch with a tombstone is first compacted, the batch gets a delete horizon (KIP-534), which is the time after which its
-//! tombstones may be removed. The horizon is stored in the base timestamp field, and record timestamps become relative to the
-//! horizon. A transaction marker gets its horizon from [`keep_until`] once none of the transaction's records remain.
+//! When a batch with a tombstone is first compacted, the batch gets a delete horizon (KIP-534). Its tombstones may be removed once
+//! that time has passed. The horizon is stored in the base timestamp field, and record timestamps become relative to the horizon. A
+//! transaction marker gets its horizon from [`keep_until`] once none of the transaction's records remain.
 //!
 //! Invariant: a retained record keeps its offset, timestamp, key, value and headers. A batch that loses no records and gets no new
 //! horizon is unchanged byte for byte.
@@ -72,7 +72,8 @@ pub fn clean(
     let count = u32::try_from(kept.len()).expect("compaction never adds records");
     if count == 0 {
         // The empty header preserves the producer's last sequence number for duplicate detection. The header also preserves the
-        // last offset of the range, so that consumers can advance past the removed offsets (`DefaultRecordBatch.writeEmptyHeader`).
+        // last offset of the compacted range, so that consumers can advance past the removed offsets
+        // (`DefaultRecordBatch.writeEmptyHeader`).
         let bytes = (rule == BatchRule::KeepEmptied).then(|| emptied(header));
         return Ok(CleanBatch { bytes, kept: 0, new_horizon: None });
     }

@@ -46,7 +46,7 @@ pub enum ControlRecord {
     },
     /// The last record of a snapshot.
     SnapshotFooter,
-    /// A new set of voters, which takes effect at this record.
+    /// A new set of voters, which takes effect at this record's offset.
     Voters {
         /// The complete list of voters.
         voters: Vec<ControlVoter>,

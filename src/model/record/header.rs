@@ -35,7 +35,7 @@ const MAGIC: i8 = 2;
 /// The header of a record batch. Optional fields that are encoded as -1 decode to `None`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchHeader {
-    /// The offset of the batch's first record when it was appended. Compaction may have removed that record.
+    /// The offset of the batch's original first record. Compaction may have removed that record.
     pub base_offset: Offset,
     /// The size of the batch in bytes, including the header.
     pub size: u32,
@@ -46,7 +46,8 @@ pub struct BatchHeader {
     pub attributes: Attributes,
     /// The last offset minus the base offset. Compaction does not change this value.
     pub last_offset_delta: u32,
-    /// The timestamp that record timestamps are relative to. If the batch has a delete horizon, this field holds the horizon.
+    /// The base timestamp, from which each record's timestamp delta is measured. If the batch has a delete horizon, this field
+    /// holds the horizon.
     pub base_timestamp: Timestamp,
     /// The largest timestamp in the batch. With LogAppendTime, every record has this timestamp.
     pub max_timestamp: Timestamp,
@@ -126,8 +127,7 @@ impl BatchHeader {
         Self { attributes: self.attributes.with_delete_horizon(false), ..*self }
     }
 
-    /// Returns the producer id, epoch and base sequence if all three are set, which means that an idempotent producer wrote the
-    /// batch.
+    /// Returns the producer id, epoch and base sequence if all three are set, as they are in batches from an idempotent producer.
     #[must_use]
     pub fn producer(&self) -> Option<ProducerFacts> {
         Some(ProducerFacts { id: self.producer_id?, epoch: self.producer_epoch?, base_sequence: self.base_sequence? })

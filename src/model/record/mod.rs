@@ -1,4 +1,4 @@
-//! Record batch format v2, which is byte-for-byte compatible with Kafka.
+//! Version 2 of the record batch format, byte-for-byte compatible with Kafka.
 //!
 //! A batch consists of a 61-byte header ([`BatchHeader`]) followed by records ([`Record`]). Each record uses varint lengths and
 //! stores its timestamp and offset as deltas from the header. The leader sets the base offset and leader epoch when it appends the

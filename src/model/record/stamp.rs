@@ -50,7 +50,7 @@ pub fn stamp(header: &BatchHeader, batch: &[u8], new: Stamp) -> (BatchHeader, By
     overwrite(&mut bytes, 0, &new.base_offset.0.to_be_bytes());
     overwrite(&mut bytes, 12, &new.leader_epoch.0.to_be_bytes());
     // Of the fields that the leader sets, the checksum covers only the attributes and the maximum timestamp. With CreateTime, the
-    // leader changes neither, so the producer's checksum stays valid.
+    // leader leaves both fields unchanged, so the producer's checksum stays valid.
     if stamped.attributes != header.attributes || stamped.max_timestamp != header.max_timestamp {
         overwrite(&mut bytes, 21, &stamped.attributes.bits().to_be_bytes());
         overwrite(&mut bytes, 35, &new.max_timestamp.0.to_be_bytes());

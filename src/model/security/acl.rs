@@ -6,7 +6,8 @@ use std::fmt;
 
 use crate::error::ErrorCode;
 
-/// The ACL wildcard. As a literal resource name, the wildcard matches all resources of a type. As a host, it matches all hosts.
+/// The ACL wildcard. As a literal resource name, the wildcard matches all resources of a type. In the host field, the wildcard
+/// matches all hosts.
 pub const WILDCARD: &str = "*";
 /// The name of the single resource of type [`ResourceKind::Cluster`].
 pub const CLUSTER_NAME: &str = "kafka-cluster";
@@ -120,7 +121,7 @@ impl ResourceKind {
     }
 }
 
-/// An ACL, which allows or denies one operation on the matching resources for a principal connecting from a given host.
+/// An ACL, which allows or denies one operation on the matching resources. Each ACL applies to a principal and a host.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Acl {
     pub kind: ResourceKind,
@@ -173,7 +174,7 @@ impl fmt::Display for Acl {
     }
 }
 
-/// The way that a filter matches resource names (Kafka's `PatternType`).
+/// The rule that a filter uses to match resource names (Kafka's `PatternType`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum NameMatch {
     /// Matches both literal and prefixed ACLs that have exactly the given name.

@@ -1,8 +1,8 @@
 //! Authentication and authorization: principals, ACLs, and the rules of Kafka's `StandardAuthorizer`.
 //!
-//! Invariant: the model never contains a password or any value derived from a password. A [`Secret`] is only a number that
-//! identifies a password, and the server that accepts external clients keeps the mapping to real passwords. Traces and session
-//! files therefore contain no passwords.
+//! Invariant: the model never contains a password or any value derived from a password. A [`Secret`] is just a numeric ID for a
+//! password. The server that accepts external clients maps these IDs to real passwords. Traces and session files therefore contain
+//! no passwords.
 
 mod acl;
 mod authorizer;
@@ -12,7 +12,7 @@ pub use authorizer::{Access, Acls, Rights};
 
 use std::sync::Arc;
 
-/// The principal and host of a connected client, which ACLs are matched against.
+/// The principal and host of a connected client, used to match ACLs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Identity {
     /// The client's principal, such as `User:alice`.

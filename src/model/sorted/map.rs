@@ -9,8 +9,8 @@ use std::ops::{Bound, Index, RangeBounds};
 
 use super::iter::{IntoIter, Iter, IterMut};
 
-/// The maximum number of entries in a chunk. The value is small enough that moving half a chunk is cheap, and large enough that a
-/// map with a million entries has only about ten thousand chunks.
+/// The maximum number of entries in a chunk. At this size, moving half a chunk is cheap, and a map with a million entries still has
+/// only about ten thousand chunks.
 pub(super) const CHUNK: usize = 128;
 
 /// A map that is sorted by key.
@@ -18,7 +18,7 @@ pub(super) const CHUNK: usize = 128;
 pub struct SortedMap<K, V> {
     /// The chunk with the smallest keys. Most maps are small enough to need only this chunk.
     first: Vec<(K, V)>,
-    /// The remaining chunks, in key order. None of these chunks is empty, and if any exist, `first` is not empty either.
+    /// The remaining chunks, in key order. These chunks are never empty. If there are any, the `first` chunk is also non-empty.
     more: Vec<Vec<(K, V)>>,
 }
 
@@ -129,7 +129,7 @@ impl<K, V> SortedMap<K, V> {
         }
     }
 
-    /// Removes and returns the entry at `at`, which must exist.
+    /// Removes and returns the entry at the given position, which must be occupied.
     fn take(&mut self, at: ChunkIndex) -> (K, V) {
         let chunk = self.chunk_mut(at.chunk);
         let entry = chunk.remove(at.index);
@@ -139,7 +139,7 @@ impl<K, V> SortedMap<K, V> {
         entry
     }
 
-    /// Inserts an entry at `at`, which must be the correct position for its key.
+    /// Inserts an entry at the given position, which must be correct for the entry's key.
     fn put(&mut self, mut at: ChunkIndex, entry: (K, V)) -> &mut V {
         let is_last = at.chunk == self.more.len();
         let chunk = self.chunk_mut(at.chunk);
@@ -184,7 +184,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        // Most searches go through `get`, so avoid `find`, which computes more than this method needs.
+        // Most lookups use this method, so it avoids the extra work that `find` does.
         let chunk = if self.more.is_empty() { self.first.as_slice() } else { self.chunk(self.chunk_of(key)) };
         let index = chunk.binary_search_by(|(other, _)| other.borrow().cmp(key)).ok()?;
         chunk.get(index).map(|(_, value)| value)

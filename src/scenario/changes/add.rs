@@ -19,7 +19,7 @@ impl Scenario {
     /// Returns a copy of the scenario with one more fault. `text` contains the keys of a `[[faults]]` table on one line, such as
     /// `at = "1.2s", crash = "leader(orders-0)"`.
     ///
-    /// Returns an error that points into `text` if the fault is invalid.
+    /// If the fault is invalid, returns an error with the location of the problem in `text`.
     pub fn with_fault(&self, text: &str) -> Result<Self, ScenarioError> {
         let inline = format!("{{{text}}}");
         let source = SourceText { file: "--fault", text, shift: 1 };
@@ -37,7 +37,7 @@ impl Scenario {
 
     /// Returns a copy of the scenario with one more pinned choice, written in the syntax of `--choose`.
     ///
-    /// Returns an error that points into `text` if the choice is invalid.
+    /// If the choice is invalid, returns an error with the location of the problem in `text`.
     pub fn with_pin(&self, text: &str) -> Result<Self, ScenarioError> {
         let pin = self.pin(text)?;
         self.with_block("choices", &format!("[[choices]]\npin = \"{}\"\n", self.pin_text(&pin)))
@@ -92,8 +92,8 @@ impl Scenario {
     fn with_block(&self, list: &str, block: &str) -> Result<Self, ScenarioError> {
         let line = if self.text.ends_with('\n') { "" } else { "\n" };
         let text = format!("{}{line}\n{block}", self.text);
-        // The text was valid TOML before the entry was appended. A syntax error therefore means that the file uses an inline list
-        // such as `faults = [ … ]`, and TOML does not allow appending to an inline list.
+        // The text was valid TOML before the entry was appended. A syntax error therefore means that the file uses an inline list,
+        // such as `faults = [ … ]`. TOML does not allow appending to such a list.
         let help = || format!("to add an entry, rewrite the inline list as [[{list}]] tables");
         parse(SourceText::new(&self.file, &text)).map_err(|error| error.help(help()))?;
         read_with(&text, &self.file, &self.settings)

@@ -68,7 +68,7 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
         format!("the available settings are {}", names.join(", "))
     }
 
-    /// Returns the value of `key` from the last setting that overrides it, or otherwise from the table.
+    /// Returns the last override for `key`, or the table's value if there is no override.
     pub(in crate::scenario) fn get<T>(&self, key: &str, read: impl FnOnce(&KeyItem<'_>) -> Read<T>) -> Read<Option<T>> {
         // Read the key even if a setting overrides it, because `ReadTable::close` asserts that every key was read.
         let written = self.table.and_then(|table| table.get(key));
@@ -96,7 +96,7 @@ pub(in crate::scenario) struct Settable {
     pub own: &'static [&'static str],
     /// The nested table whose keys can be overridden.
     pub within: Option<&'static str>,
-    /// The keys of `spec` that must be set through an equivalent Kafka key, each paired with that Kafka key.
+    /// Pairs of a `spec` key and the equivalent Kafka key that must be used in its place.
     pub kafkas: &'static [(&'static str, &'static str)],
 }
 

@@ -30,7 +30,7 @@ impl<'a> Given<'a> {
         Ok(Self { source: item.source, key: item.key.to_owned(), value, key_span, value_span: item.span })
     }
 
-    /// Creates a key-value pair that was written inside the string `item`.
+    /// Creates a key-value pair whose source location is inside the string `item`.
     pub(in crate::scenario) fn within(item: &KeyItem<'a>, key: &str, value: &str) -> Self {
         let (key_span, value_span) = (item.span.clone(), item.span.clone());
         Self { source: item.source, key: key.to_owned(), value: value.to_owned(), key_span, value_span }
@@ -227,7 +227,7 @@ impl Configured<'_> {
 }
 
 /// Applies a `config` table and then the settings that override it. The `set` callback receives the keys that the simulator models.
-/// The `set_default` callback receives the topic defaults that are specified by their broker-level names.
+/// The `set_default` callback receives topic defaults that were set using broker-level names.
 pub(in crate::scenario) fn configure<'a>(
     owner: Owner,
     config: Option<&KeyItem<'a>>,

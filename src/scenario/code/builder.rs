@@ -1,7 +1,8 @@
 //! Builds scenarios in code, starting from [`Scenario::builder`].
 //!
 //! Invariant: a builder only generates the text of a scenario, which [`Scenario::read`] then parses. A scenario built in code
-//! therefore has the same defaults, limits and error messages as a scenario file, and its text also runs on the command line.
+//! therefore has the same defaults, limits and error messages as a scenario file, and its text can also be run from the command
+//! line.
 
 use toml::{Table, Value};
 
@@ -101,13 +102,13 @@ impl ScenarioBuilder {
         self.with(|keys| keys.push("faults", fault.0))
     }
 
-    /// Requires a check, such as `any-ack-durable`, to pass even though the settings do not guarantee it.
+    /// Requires a check such as `any-ack-durable` to pass, even if the settings do not provide that guarantee.
     pub fn must_hold(self, check: &str) -> Self {
         self.with(|keys| keys.set_in("expect", "holds", vec![check]))
     }
 
-    /// Adds any other scenario keys, written in TOML. If a key is already set, tables are merged, lists are extended, and any other
-    /// value is replaced.
+    /// Adds any other scenario keys, written in TOML. When a key is already set, the builder merges tables, extends lists and
+    /// replaces any other value.
     pub fn toml(self, text: &str) -> Self {
         self.with(|keys| keys.toml("ScenarioBuilder::toml", text))
     }

@@ -213,7 +213,7 @@ impl FaultBuilder {
         Self(self.0.list("cut", [one, other]))
     }
 
-    /// Ends a network, clock or disk fault after `time`.
+    /// Ends a network, clock or disk fault after the given duration.
     pub fn heal_after(self, time: Duration) -> Self {
         Self(self.0.time("heal-after", time))
     }

@@ -1,5 +1,5 @@
 //! The canonical text of a scenario, as stored in a trace. Comments, blank lines, the byte order mark, Windows line endings and the
-//! guide are removed, so files that differ only in these respects have the same trace hash.
+//! guide are removed. As a result, files that differ only in these respects have the same trace hash.
 
 use std::borrow::Cow;
 

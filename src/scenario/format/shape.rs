@@ -1,4 +1,4 @@
-//! The types of value that a scenario file can contain, which are called *shapes*. Both the parser's type checks and the JSON
+//! The value types, called *shapes*, that a scenario file can contain. Both the parser's type checks and the JSON
 //! Schema are derived from these shapes.
 
 use toml::de::DeValue;
@@ -61,7 +61,7 @@ pub(in crate::scenario) struct KeySpec {
     pub is_required: bool,
     /// The description used in the schema and in error messages.
     pub doc: &'static str,
-    /// The name of the key in earlier releases. The parser accepts it, but messages and documentation do not mention it.
+    /// The name of the key in earlier releases. The parser still accepts the old name, but messages and documentation omit it.
     pub former_name: Option<&'static str>,
 }
 
@@ -87,7 +87,7 @@ pub(in crate::scenario) const fn must(name: &'static str, shape: Shape, doc: &'s
 }
 
 impl Shape {
-    /// Describes the expected type of value for error messages.
+    /// Describes the expected value type, for use in error messages.
     pub(in crate::scenario) fn wanted(self) -> String {
         match self {
             Self::Text => "a string".to_owned(),

@@ -13,7 +13,7 @@ use crate::scenario::reader::guide::GUIDE;
 
 /// The maximum number of partitions in a topic.
 pub(in crate::scenario) const PARTITIONS_MAX: i64 = 10_000;
-/// The maximum number of voters. Additional voters make a quorum slower but barely safer.
+/// The maximum number of voters. More voters would slow the quorum down while adding little fault tolerance.
 const VOTERS_MAX: i64 = 7;
 pub(in crate::scenario) const NAME: Shape = Shape::Text;
 const TIMES: Shape = Shape::Pair(&Shape::Time);

@@ -9,7 +9,7 @@ pub struct AnswerSpec {
     /// The Kafka API key.
     pub api: u8,
     pub harm: AnswerHarm,
-    /// The clients whose requests match, or an empty list to match all clients.
+    /// The clients that the fault applies to, or an empty list for all clients.
     pub clients: Vec<String>,
     /// If set, only requests for this topic or partition (such as `orders-0`) match.
     pub topic: Option<String>,

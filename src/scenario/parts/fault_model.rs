@@ -25,7 +25,7 @@ pub struct FaultSpec {
 #[derive(Clone, Debug, PartialEq)]
 pub enum When {
     At(Instant),
-    /// Fires the given delay after an event. The delay is at least 1 µs.
+    /// Fires when the given delay has elapsed after an event. The delay is at least 1 µs.
     After(Trigger, Duration),
 }
 
@@ -34,7 +34,7 @@ pub enum When {
 pub enum Trigger {
     /// A client performs an action for the `nth` time, counting from 1.
     Done { client: ProcessId, doing: ClientAction, nth: u32 },
-    /// A partition is assigned to a consumer, or the partition is revoked or lost.
+    /// A consumer is assigned a partition, or the partition is revoked or lost.
     Given {
         consumer: ProcessId,
         topic: String,
@@ -64,7 +64,7 @@ pub enum Trigger {
     Fenced { broker: BrokerId, is_fenced: bool },
 }
 
-/// The client actions that a trigger can count.
+/// The kinds of client action that a trigger can count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientAction {
     /// A producer receives the acknowledgment of a record.
@@ -84,7 +84,7 @@ pub enum FaultAction {
         targets: Vec<Target>,
         kind: CrashKind,
     },
-    /// Starts a controlled shutdown of each target. The fault's duration is the time from when a process stops until it restarts.
+    /// Starts a controlled shutdown of each target. The fault's duration is the time for which each process stays down.
     ShutDown {
         targets: Vec<Target>,
     },
@@ -118,7 +118,7 @@ pub enum FaultAction {
         target: Target,
         file: FileSpec,
     },
-    /// Sends a command to the admin client. Only random faults use this action, because scenario files use `[[admin]]`.
+    /// Sends a command to the admin client. Only random faults use this action. Scenario files use `[[admin]]` entries instead.
     Order(Command),
     /// Drops all messages between two sets of processes.
     Cut {
@@ -338,7 +338,7 @@ pub enum ChaosKind {
     ClientPause,
     /// A consumer is closed and then restarted.
     ClientClose,
-    /// A network partition that lasts at most two seconds, regardless of the duration of other faults.
+    /// A brief network partition that lasts at most two seconds, even if other faults last longer.
     Glitch,
     /// A link that repeatedly goes down and comes back up.
     Flap,

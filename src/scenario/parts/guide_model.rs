@@ -1,5 +1,5 @@
-//! The data types for a lesson's guide, which pauses a run at *stops* to explain it and ask questions. [`crate::guide`] locates the
-//! stops in a run and computes the answers.
+//! The data types for a lesson's guide, which pauses a run at points called *stops* to give explanations and ask questions.
+//! [`crate::guide`] locates the stops in a run and computes the answers.
 
 use crate::ids::{BrokerId, Offset, ProcessId};
 use crate::protocol::NamedPartition;
@@ -57,7 +57,7 @@ pub enum Measure {
     Processed(Readers),
     /// `times g1 processes record 3 of orders-0` counts how often the record at offset 3 was processed.
     TimesProcessed(Readers, NamedPartition, Offset),
-    /// `owner of orders-0 in g1` is the member that owns the partition, according to the members themselves.
+    /// `owner of orders-0 in g1` is the member that considers itself the owner of the partition.
     Owner(NamedPartition, Readers),
     /// `committed offset of g1 in orders-0` is the group's committed offset for the partition.
     Committed(String, NamedPartition),

@@ -41,8 +41,7 @@ fn is_rebuilt(file: &FileSpec) -> bool {
     matches!(file, FileSpec::InPartition(_, _, FileKind::OffsetIndex | FileKind::TimeIndex))
 }
 
-/// Returns the servers that `target` selects. If the target is a role that selects a single server, an arbitrary server stands in
-/// for the role.
+/// Returns the servers that `target` selects. A role that selects a single server is represented by an arbitrary server.
 fn servers_of(scenario: &Scenario, target: &Target) -> Vec<ProcessId> {
     let cluster = &scenario.cluster;
     let brokers = || cluster.servers().filter(|server| matches!(server, ProcessId::Broker(_)));
@@ -64,8 +63,8 @@ fn servers_of(scenario: &Scenario, target: &Target) -> Vec<ProcessId> {
 mod tests {
     use super::*;
 
-    /// Returns two flags that indicate whether the faults may destroy more partition replicas, or more voters, than Kafka
-    /// tolerates.
+    /// Returns whether the faults may destroy more data than Kafka can tolerate. The first flag is for partition replicas, and the
+    /// second is for voters.
     fn unbounded(faults: &str) -> (bool, bool) {
         let text = format!(
             "name = \"losses\"\nduration = \"20s\"\n[cluster]\nbrokers = 3\ncontrollers = 3\n[[topics]]\nname = \"orders\"\n\

@@ -38,7 +38,7 @@ pub struct Scenario {
     pub edition: u32,
     /// The set of default configuration values.
     pub profile: Profile,
-    /// Whether the simulator's choices are random or always have their harmless outcome. Pinned choices are unaffected.
+    /// Whether the simulator makes random choices or always uses harmless default values. Pinned choices are unaffected.
     pub luck: Luck,
     /// The time within which the cluster must converge after the last fault.
     pub heal_time: Duration,
@@ -71,7 +71,7 @@ pub struct Scenario {
     pub faults: Vec<FaultSpec>,
     /// The random faults.
     pub chaos: Option<Chaos>,
-    /// Whether random faults protect a disk that holds the only replica of a topic (`protect` in `[chaos]`).
+    /// Whether a disk that holds a topic's only replica is protected from random faults (`protect` in `[chaos]`).
     pub spares_single_copies: bool,
     /// Whether each seed omits some kinds of random faults and some clients (`swarm` in `[chaos]`).
     pub is_swarm: bool,
@@ -97,7 +97,7 @@ pub struct Scenario {
     pub settings: Vec<(String, String)>,
 }
 
-/// A setting whose value each run chooses based on its seed.
+/// A setting whose value depends on the run's seed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Vary {
     /// The name of the setting in the syntax of `--set`, such as `producer.p1.acks`.
@@ -118,7 +118,7 @@ impl Default for Functions {
     }
 }
 
-/// Comparing two scenarios ignores their function pointers, because the same function can have two different addresses.
+/// Function pointers are ignored when scenarios are compared, because the same function can have two different addresses.
 impl PartialEq for Functions {
     fn eq(&self, _: &Self) -> bool {
         true
@@ -140,7 +140,7 @@ pub enum ScenarioKind {
     FalseAlarm,
     /// Shows how settings affect a measured counter.
     Measure,
-    /// Injects random faults under which every check must pass.
+    /// Injects random faults and requires every check to pass.
     Chaos,
 }
 
@@ -211,7 +211,7 @@ impl ProducerSpec {
     /// Returns the commands of the producer's application in chronological order.
     #[must_use]
     pub fn commands(&self) -> Vec<(Instant, Command)> {
-        // If commands share a time, a transaction begins before its records are sent and ends afterward.
+        // Commands with the same time are ordered so that a transaction begins, sends its records and then ends.
         let rank = |call| if matches!(call, TransactionCall::Init | TransactionCall::Begin) { 0 } else { 2 };
         let sends = self.sends.iter().map(|(at, record)| (*at, 1, Command::Send(record.clone())));
         let calls = self.calls.iter().map(|(at, call, offsets)| (*at, rank(*call), Command::Transact(*call, offsets.clone())));
@@ -226,9 +226,9 @@ impl ProducerSpec {
 /// A stream of generated records with unique values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Load {
-    /// The start of the load, inclusive.
+    /// The time at which the workload starts (inclusive).
     pub from: Instant,
-    /// The end of the load, exclusive.
+    /// The time at which the workload ends (exclusive).
     pub until: Instant,
     /// The average number of records per second, rounded down. Rates below one record per second are stored as 0.
     pub rate: u32,

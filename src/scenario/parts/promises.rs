@@ -31,13 +31,13 @@ impl Scenario {
             duration: self.duration,
             never_healed: self.faults.iter().any(|fault| fault.lasts.is_none() && lasts_for_ever(&fault.action)),
             variants: self.variants,
-            // With acks=all, a record is stored on at least min.insync.replicas disks. The record therefore survives as long as
-            // fewer disks than that are lost.
+            // With acks=all, a record is stored on at least min.insync.replicas disks. The record therefore survives unless at
+            // least that many disks are lost.
             copies_unbounded: self.topics.iter().any(|topic| {
                 let min_isr = usize::try_from(self.topic_config(&topic.config).min_insync_replicas).unwrap_or(usize::MAX);
                 lost.iter().filter(|server| matches!(server, ProcessId::Broker(_))).count() >= min_isr
             }),
-            // Kafka's guarantees no longer apply once the voters with intact disks are not a majority.
+            // Kafka's guarantees apply only while a majority of the voters have intact disks.
             voters_unbounded: lost.iter().filter(|server| voters.contains(server)).count() * 2 >= voters.len(),
             processing: self.processing(),
             read_committed: self
@@ -67,8 +67,8 @@ impl Scenario {
         self.consumers.iter().filter(is_steady).map(|consumer| consumer.setup.process).collect()
     }
 
-    /// Returns the time at which each client becomes active. A producer becomes active when it sends its first record, and a
-    /// manually assigned consumer when it starts reading.
+    /// Returns the time at which each client becomes active. A producer becomes active when it sends its first record. A consumer
+    /// with manually assigned partitions becomes active when it starts reading.
     fn begins(&self) -> BTreeMap<ProcessId, Begin> {
         let first = |producer: &ProducerSpec| {
             let loads = producer.load.iter().map(|load| load.from);
@@ -153,7 +153,7 @@ impl Scenario {
 }
 
 impl Expectation {
-    /// Returns every check that the expected result lists. These checks affect the verdict even if they are only advisory or the
+    /// Returns every check listed in the expected result. These checks affect the verdict even if they are only advisory or the
     /// configuration does not guarantee the checked property.
     #[must_use]
     pub fn decided(&self) -> BTreeSet<String> {
@@ -171,7 +171,7 @@ fn reads_committed(setup: &&ConsumerSetup) -> bool {
     setup.config.isolation_level == IsolationLevel::ReadCommitted
 }
 
-/// Returns whether a fault with this action prevents the cluster from converging if the fault never ends. The convergence check
+/// Returns whether a permanent fault with this action would prevent the cluster from converging. The convergence check
 /// ignores processes that are down and does not depend on clocks.
 fn lasts_for_ever(action: &FaultAction) -> bool {
     matches!(

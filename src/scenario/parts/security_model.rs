@@ -10,7 +10,7 @@ pub struct Security {
     pub users: Vec<UserSpec>,
     /// The user that each client authenticates as. Clients that do not set `user` are `ANONYMOUS`.
     pub clients: Vec<(ProcessId, String)>,
-    /// The validity period of each server's or user's certificate. An unlisted server has a certificate that is valid for the
+    /// The validity period of each server's or user's certificate. If a server is not listed, its certificate is valid for the
     /// entire run, regardless of clock skew.
     pub certificates: Vec<(Holder, Validity)>,
 }

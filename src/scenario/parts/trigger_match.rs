@@ -56,8 +56,8 @@ impl ActionCounter {
 /// Tracks the number of committed records in each topic of a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RecordCounter {
-    /// The largest high watermark that any leader has reported for each partition. A newly elected leader may start with a lower
-    /// value.
+    /// The maximum high watermark reported so far for each partition. A newly elected leader may start with a lower
+    /// high watermark.
     ends: BTreeMap<TopicPartition, Offset>,
     /// The offsets of transaction markers. A marker occupies an offset but is not an application record.
     markers: BTreeSet<(TopicPartition, Offset)>,
@@ -90,8 +90,8 @@ impl RecordCounter {
 impl Trigger {
     /// Returns whether an event emitted by `process` matches the trigger.
     ///
-    /// `done` is the client action that the event reports, if any. `records` must have observed all events up to and including this
-    /// event. `named` looks up a partition by its topic name.
+    /// `done` is the client action that the event reports, if any. The `records` counter must have observed all events up to and
+    /// including this event. The `named` callback looks up a partition by its topic name.
     pub(crate) fn is_met(
         &self,
         process: ProcessId,

@@ -138,7 +138,7 @@ struct CommandReader<'r, 'a> {
     timeout: Duration,
 }
 
-/// Returns the Kafka configuration keys that admin commands set but that have no effect in the simulator.
+/// Returns the Kafka configuration keys that are set by admin commands but have no effect in the simulator.
 pub(in crate::scenario) fn without_effect(commands: &[(Instant, Command)]) -> Vec<String> {
     let mut keys = Vec::new();
     for (_, command) in commands {
@@ -382,8 +382,8 @@ impl<'a> CommandReader<'_, 'a> {
         Ok(IncrementalAlterConfigsRequest { changes }.into())
     }
 
-    /// Parses a configuration resource. Returns the resource, the `Owner` that determines its valid configuration keys, and the
-    /// remaining words of the command.
+    /// Parses a configuration resource. Returns the resource, its `Owner` and the rest of the command. The `Owner` determines which
+    /// configuration keys are valid.
     fn resource<'w>(&self, verb: &str, words: &'w [&'a str]) -> Read<(ConfigResource, Owner, &'w [&'a str])> {
         match words {
             ["topic", name, rest @ ..] => Ok((ConfigResource::Topic(topic_name(self.item, name)?), Owner::Topic, rest)),

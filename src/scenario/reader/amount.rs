@@ -13,10 +13,10 @@ const UNITS: [(&str, u64); 7] = [
     ("d", 86_400_000_000),
 ];
 
-/// The longest time that a scenario can contain, which is about 100 years.
+/// The longest duration that a scenario can specify, which is about 100 years.
 const LONGEST: u64 = 36_525 * 86_400_000_000;
 
-/// The text that error messages use to describe a valid time.
+/// The description of a valid time, for use in error messages.
 pub(in crate::scenario) const TIME: &str = "a time such as \"400ms\" or \"1.284s\"";
 
 /// Parses a time such as `250us`, `1.5ms`, `1.284s`, `3min`, `2h` or `1d`. Units can be combined with the largest unit first, as in
@@ -62,7 +62,7 @@ pub(in crate::scenario) fn rate(text: &str) -> Result<u64, String> {
     rate.ok_or_else(|| format!("`{text}` is not {RATE}"))
 }
 
-/// The text that error messages use to describe a valid rate.
+/// The description of a valid rate, for use in error messages.
 pub(in crate::scenario) const RATE: &str = "a number of records per second from 0.000001 to 1000000, such as 200 or 0.5";
 
 /// Parses a time that may be negative, and returns it in microseconds. The errors are the same as for [`time`].

@@ -73,8 +73,8 @@ pub const ANSWERED_APIS: [(&str, u8); 52] = [
     ("RemoveRaftVoter", 81),
 ];
 
-/// The APIs whose responses are built directly from a broker's state. No request is simulated for these APIs, so a fault cannot
-/// reject one.
+/// The APIs whose responses are built directly from a broker's state. Requests to these APIs are not simulated, so a fault cannot
+/// reject them.
 const NEVER_REFUSED: [&str; 8] = [
     "DescribeAcls",
     "CreateAcls",
@@ -205,7 +205,7 @@ fn named_by(api: &str, what: &str, value: &str, apis: &[&str]) -> Result<String,
 pub(in crate::scenario) fn answer(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     let text = item.text()?;
     let mut spec = AnswerSpec::parse(text).map_err(|Wrong(what, help)| item.bad(what).help(help))?;
-    // The IDs of external clients, and the topics and groups that they use, are not known until the clients connect.
+    // The IDs, topics and groups of external clients are not known until the clients connect.
     if !scope.clients.are_outside() {
         if let Some(client) = spec.clients.first().cloned() {
             match scope.clients_of_table(&client) {

@@ -105,7 +105,7 @@ pub(in crate::scenario) fn application(
 }
 
 /// Returns the processing guarantee of an application that does not set `promise`. An application provides no guarantee if it may
-/// skip records. Records may be skipped if the application seeks, or if it starts at the end of the log when there is no committed
+/// skip records. An application can skip records by seeking, or by starting at the end of the log when there is no committed
 /// offset.
 pub(in crate::scenario) fn default_promise(
     setup: &ApplicationSetup,
@@ -134,7 +134,7 @@ pub(in crate::scenario) fn default_promise(
     }
 }
 
-/// Returns the entry of `values` that corresponds to `text`. The caller must already have checked that `words` contains `text`.
+/// Returns the entry of `values` that corresponds to `text`. The caller must ensure that `text` is in the `words` list.
 fn word<T: Copy>(text: &str, words: &[&str], values: &[T]) -> T {
     let index = words.iter().position(|word| *word == text);
     index.and_then(|index| values.get(index).copied()).expect("the word was validated against its shape")
