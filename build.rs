@@ -58,7 +58,7 @@ fn main() {
     list(&mut out, "Scenarios that show how Kafka is used and operated.", "USE_CASES", "scenarios/use-cases", "", by_place(FIRST));
     list(
         &mut out,
-        "Scenarios that inject random faults, under which every check must pass.",
+        "Scenarios in which every check must pass despite random faults.",
         "CHAOS",
         "scenarios/chaos",
         "",
@@ -91,7 +91,7 @@ fn main() {
     let files = fs::read_dir(Path::new(&root).join("book/src/pictures")).expect("book/src/pictures should exist");
     let mut pictures: Vec<String> = files.filter_map(|file| file.ok()?.file_name().into_string().ok()).collect();
     pictures.sort();
-    out.push_str("/// The book's pictures. Each entry holds the path that pages use and the SVG source.\n");
+    out.push_str("/// The book's pictures. Each entry holds an image's path, as written in the pages, and its SVG source.\n");
     let rows = pictures.into_iter().map(|name| (format!("pictures/{name}"), format!("{root}/book/src/pictures/{name}")));
     table(&mut out, "PICTURES", rows);
     files_of_the_book(&mut out);

@@ -305,13 +305,13 @@ impl<'a> Gauge<'a> {
         }
         match (self.changes.len(), self.set_before) {
             (0, None) if self.explained_by.is_some() => "The answer never changes. This step shows why:".to_owned(),
-            (0, None) => "The answer does not change before the time that the question asks about.".to_owned(),
+            (0, None) => "The answer stays the same up to the time given in the question.".to_owned(),
             (0, Some(_)) => {
                 "The answer does not change after the question is asked. This earlier step determined the answer:".to_owned()
             }
             (1, _) => "This step determines the answer:".to_owned(),
             (..=STEPS_NAMED, _) => "These steps determine the answer:".to_owned(),
-            (count, _) => format!("The answer changes at {count} different steps. The last of these steps are:"),
+            (count, _) => format!("The answer changes at {count} different steps. The latest steps are:"),
         }
     }
 }

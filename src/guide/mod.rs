@@ -104,7 +104,7 @@ impl Guide {
             match step {
                 Some(step) => found.push((step, spec)),
                 None => {
-                    notes.push(format!("line {}: the event that this guide stop waits for does not occur in this run", spec.line))
+                    notes.push(format!("line {}: this guide stop waits for an event that does not occur in this run", spec.line))
                 }
             }
         }
@@ -118,7 +118,7 @@ impl Guide {
             if until <= *asked_at {
                 let by = question.by.map_or_else(String::new, |by| format!(" ({})", seconds(by)));
                 notes.push(format!(
-                    "line {}: in this run, the guide stop is reached after the time that its question asks about{by}",
+                    "line {}: in this run, the guide stop is reached after the time given in its question{by}",
                     spec.line
                 ));
                 continue;

@@ -596,5 +596,5 @@ fn keep_records(response: &Response, fetched: &mut BTreeMap<(TopicPartition, Off
 }
 
 fn client(number: usize) -> ProcessId {
-    ProcessId::Client(u16::try_from(number).expect("the scenario reader limits the number of clients"))
+    ProcessId::Client(u16::try_from(number).expect("the scenario parser limits the number of clients"))
 }

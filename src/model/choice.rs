@@ -218,7 +218,7 @@ impl Counter {
         if self.four != four {
             (self.ahead, self.four) = (draw_four(key, kind, subject, nth - nth % 4), four);
         }
-        self.ahead.get(nth as usize % 4).copied().expect("an index modulo 4 is within an array of 4")
+        self.ahead.get(nth as usize % 4).copied().expect("an index modulo 4 is in bounds for 4 elements")
     }
 }
 

@@ -361,7 +361,7 @@ impl BrokerSet {
 
     #[inline]
     fn bit(broker: BrokerId) -> u64 {
-        assert!(broker.0 <= Self::MAX, "the scenario reader rejects broker ids above 63");
+        assert!(broker.0 <= Self::MAX, "the scenario parser rejects broker ids above 63");
         1 << broker.0
     }
 }

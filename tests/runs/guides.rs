@@ -80,12 +80,12 @@ fn a_constant_question_and_one_without_its_moment_are_found() {
     assert!(
         missing
             .iter()
-            .any(|mistake| mistake.ends_with("line 12: the event that this guide stop waits for does not occur in this run")),
+            .any(|mistake| mistake.ends_with("line 12: this guide stop waits for an event that does not occur in this run")),
         "{missing:?}"
     );
     let late = with("after = \"p1 ack 1\"\nask = \"leader of orders-0\"\nby = \"0.5s\"\n");
     assert!(
-        late.iter().any(|mistake| mistake.contains("the guide stop is reached after the time that its question asks about")),
+        late.iter().any(|mistake| mistake.contains("the guide stop is reached after the time given in its question")),
         "{late:?}"
     );
 }

@@ -105,7 +105,7 @@ impl Promises {
         if self.unclean_leader_election {
             return ClaimPromise::when(false, "unclean.leader.election.enable=true");
         }
-        ClaimPromise::when(!self.copies_unbounded, "at least min.insync.replicas replicas may lose data on disk at the same time")
+        ClaimPromise::when(!self.copies_unbounded, "min.insync.replicas or more replicas may lose data on disk at the same time")
     }
 
     /// Returns whether records committed by the metadata quorum are guaranteed to survive.

@@ -92,7 +92,7 @@ marks! {
         "high-watermark-forgotten" as "lower-high-watermark-after-restart"
             "A replica restarts with a lower high watermark than it had before."
             LogFact::LogRecovered { recovery } if recovery.high_watermark < before.high_watermark(event.process, recovery.partition),
-        "log-fenced" "A change to a log's files fails partway through, and the log stops accepting appends."
+        "log-fenced" "An operation on a log's files fails partway through, and the log stops accepting appends."
             LogFact::LogFenced { .. },
         "log-unreadable" "A replica's log files are damaged beyond recovery."
             LogFact::LogRefused { .. },
@@ -127,7 +127,7 @@ marks! {
             "A leader uses sequence numbers to detect that a retried batch is a duplicate."
             LogFact::BatchRecognised { .. },
         "batch-recognised-by-successor" as "duplicate-batch-detected-by-new-leader"
-            "A leader detects a duplicate of a batch that an earlier leader stored."
+            "A leader detects that a retried batch was already stored by an earlier leader."
             LogFact::BatchRecognised { partition, base, .. } if before.is_of_former_leader(*partition, *base),
         "producer-forgotten" as "producer-state-expired"
             "A replica expires the state of an idempotent producer that has been idle for too long."
@@ -195,7 +195,7 @@ marks! {
             ReplicaFact::RequestRefused { api: ApiKey::Produce, code: ErrorCode::RequestTimedOut, .. },
         "fetch-out-of-range" "A consumer or follower fetches an offset that is outside the leader's log."
             ReplicaFact::RequestRefused { api: ApiKey::Fetch, code: ErrorCode::OffsetOutOfRange, .. },
-        "sequence-gap" "A batch from an idempotent producer arrives before the batch that precedes it."
+        "sequence-gap" "A batch from an idempotent producer arrives ahead of an earlier batch."
             ReplicaFact::RequestRefused { code: ErrorCode::OutOfOrderSequenceNumber, .. },
         "producer-of-old-epoch" as "fenced-producer-writes" "A fenced producer attempts to write."
             ReplicaFact::RequestRefused { api: ApiKey::Produce, code: ErrorCode::InvalidProducerEpoch | ErrorCode::ProducerFenced, .. },
@@ -214,7 +214,7 @@ marks! {
         "replica-offline" "A replica goes offline while its broker keeps running."
             ReplicaFact::ReplicaOffline { .. },
         "committed-at-the-minimum" as "commit-at-min-isr"
-            "A write is committed while the ISR has shrunk to exactly min.insync.replicas members."
+            "A write is committed after the ISR has shrunk to exactly min.insync.replicas members."
             ReplicaFact::ProduceCommitted { partition, isr, min_insync, .. }
                 if isr.len() == usize::try_from(*min_insync).unwrap_or(usize::MAX)
                     && before.decided(*partition).is_some_and(|decided| decided.replicas.len() > isr.len()),
@@ -248,7 +248,7 @@ marks! {
         "controller-changes-with-broker-down" as "controller-failover-with-broker-down"
             "A controller becomes active while a broker is down."
             ControllerFact::ControllerActivated { .. } if before.brokers_down() > 0,
-        "controller-steps-down" "The active controller stops being active."
+        "controller-steps-down" "The active controller steps down."
             ControllerFact::ControllerDeactivated { .. },
         "operator-too-early" as "admin-request-during-pending-change"
             "The controller rejects an admin request because an earlier change is still in progress."
@@ -295,7 +295,7 @@ marks! {
     }
     fault: Fault {
         "last-copy-spared" as "last-in-sync-replica-protected"
-            "A random fault is not allowed to destroy a disk, because the disk holds the last in-sync replica."
+            "A disk is protected from a random fault because it holds the last in-sync replica."
             FaultFact::FaultSpared { .. },
         "leader-cut-off" as "leader-link-failure" "The network link from a partition leader to another broker fails."
             FaultFact::LinkCut { from, to, .. } if before.leads_any(*from) && matches!(to, ProcessId::Broker(_)),
@@ -322,7 +322,7 @@ marks! {
             ClientFact::PollReturned { poll }
                 if poll.records.first().map(|record| record.leader_epoch) != poll.records.last().map(|record| record.leader_epoch),
         "reader-sees-truncation" as "consumer-detects-truncation"
-            "A consumer detects that records it has already read were truncated (KIP-320)."
+            "A consumer detects that log truncation removed records it had already read (KIP-320)."
             ClientFact::TruncationDetected { .. },
         "reader-reset" as "consumer-offset-reset"
             "A consumer's position is out of range, so the consumer applies auto.offset.reset."
@@ -434,7 +434,7 @@ marks! {
         "transactions-move-open" as "failover-with-open-transaction" "A transaction coordinator takes over an open transaction."
             TransactionFact::TransactionLoaded { now, .. } if now.state == TransactionState::Ongoing,
         "transactions-move-decided" as "failover-with-prepared-transaction"
-            "A transaction coordinator takes over a transaction whose outcome is decided but whose markers are incomplete."
+            "A transaction coordinator takes over a decided transaction before all of its markers are written."
             TransactionFact::TransactionLoaded { now, .. }
                 if matches!(now.state, TransactionState::PrepareCommit | TransactionState::PrepareAbort),
         "transaction-times-out" "A transaction is aborted because it exceeded its timeout."

@@ -69,17 +69,17 @@ pub const ANOMALIES: &[AnomalyKind] = &[
     ),
     kind(
         NONMONOTONIC_SEND,
-        "A producer's records are stored in a different order than they were sent.",
+        "A producer's records are not stored in the order they were sent.",
         "producers that send to a partition twice",
     ),
     kind(
         INT_NONMONOTONIC_SEND,
-        "Records from a single operation are stored in a different order than they were sent.",
+        "Records from a single operation are not stored in the order they were sent.",
         "operations with multiple sends",
     ),
     kind(
         INT_SEND_SKIP,
-        "A record from another operation is stored between two records from the same operation.",
+        "Two records from one operation are separated in the log by a record from another operation.",
         "operations with multiple sends",
     ),
     kind(CYCLE, "Operations read each other's writes in a cycle, so no serial order explains the reads.", "reads"),

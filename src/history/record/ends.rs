@@ -186,7 +186,7 @@ impl Recorder<'_> {
         let expects = |checks: &[&str]| checks.iter().any(|check| named.contains(*check));
         let lossy = match (unclean_leader_election, copies_unbounded) {
             (true, _) => Some("unclean.leader.election.enable=true: committed records may be lost"),
-            (_, true) => Some("disk faults destroy at least min.insync.replicas replicas at the same time"),
+            (_, true) => Some("disk faults destroy min.insync.replicas or more replicas at the same time"),
             _ => None,
         };
         let is_loss_told = expects(&["acks-all-durable", "committed-kept", "any-ack-durable"]);
@@ -226,7 +226,7 @@ impl Recorder<'_> {
             }
         }
         if !without_leader.is_empty() {
-            add(&["unseen"], "the partition has no leader to read from at the end of the run", Some(without_leader));
+            add(&["unseen"], "the partition cannot be read at the end of the run because it has no leader", Some(without_leader));
         }
         if !unstable.is_empty() {
             add(&["unseen"], "the last records are still uncommitted at the end of the run", Some(unstable));

@@ -131,7 +131,7 @@ const TABLE: &[ReleaseRow] = &[
     rule("transactions", release(3, 6), "verification", "KIP-890 part 1, KAFKA-14402"),
     rule("transactions", release(4, 0), "version-2", "KIP-890 part 2: transaction.version 2"),
     rule("txn-offset-fencing", OLDEST, "on", "KIP-447 (2.5)"),
-    rule("marker-terms", OLDEST, "off", "a marker response applies to the transactional id, regardless of which coordinator sent the marker"),
+    rule("marker-terms", OLDEST, "off", "a marker response is matched by transactional id alone, regardless of which coordinator sent the marker"),
     rule("marker-terms", release(3, 8), "on", "KAFKA-16352"),
     rule("sticky-partitioner", OLDEST, "per-batch", "KIP-480 (2.4)"),
     rule("sticky-partitioner", release(3, 3), "per-bytes", "KIP-794, KAFKA-10888, KAFKA-14156"),

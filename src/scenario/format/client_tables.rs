@@ -11,7 +11,7 @@ use crate::scenario::reader::clients::CALL_WORDS;
 const KEYS_MAX: i64 = 1_000_000;
 
 const NUMBER: Shape = Shape::Whole(1, COUNT_MAX);
-const NUMBER_DOC: &str = "The client's number, which saved sessions specify explicitly. Default: the lowest unused number.";
+const NUMBER_DOC: &str = "The client's numeric ID. Saved sessions set it explicitly. Default: the lowest unused number.";
 
 const TIMESTAMP: Shape = Shape::Either(&[Shape::Whole(0, i64::MAX), Shape::Shift]);
 
@@ -42,7 +42,7 @@ pub(in crate::scenario) const TRANSACTIONS: TableSpec = TableSpec {
     doc: "The settings for automatic transactions. The application aborts a transaction after an error, and creates a \
      new producer if the current producer is fenced.",
     keys: &[
-        may("every", Shape::Time, "The time after which a transaction is committed. Default: 100ms."),
+        may("every", Shape::Time, "How long a transaction stays open before it is committed. Default: 100ms."),
         may(
             "records",
             Shape::Whole(1, u32::MAX as i64),
@@ -142,14 +142,14 @@ pub(in crate::scenario) const CONSUMER: TableSpec = TableSpec {
         may(
             "instance",
             Shape::Text,
-            "The static member ID (`group.instance.id`). With `count`, each consumer appends its number to the ID.",
+            "The static member ID (`group.instance.id`). With `count`, each consumer appends its index to the ID.",
         ),
         may("topics", Shape::List(&Shape::Text), "The topics to subscribe to as a member of the consumer group."),
         may("pattern", Shape::Text, "A regular expression for the topics to subscribe to, such as \"orders.*\"."),
         may(
             "assign",
             Shape::List(&Shape::Text),
-            "The partitions to assign manually, without joining a consumer group, such as [\"orders-0\"].",
+            "The partitions to assign manually, such as [\"orders-0\"]. The consumer does not join a group.",
         ),
         may(
             "from",
@@ -161,7 +161,7 @@ pub(in crate::scenario) const CONSUMER: TableSpec = TableSpec {
         may("start-every", Shape::Time, "With `count`, the delay between starting one consumer and the next. Default: 0s."),
         may("stop", Shape::Time, "The time at which the consumer is closed. Default: never."),
         may("config", Shape::Config(Owner::Consumer), "The Kafka configuration of this consumer."),
-        may("processing", Shape::Table(&PROCESSING), "The settings for how the application processes records."),
+        may("processing", Shape::Table(&PROCESSING), "The application's record processing settings."),
         may("do", Shape::Tables(&APPLICATION_COMMAND), "Additional calls that the application makes to the consumer."),
     ],
 };
@@ -181,7 +181,7 @@ const BEGINNING: Shape = Shape::Either(&[Shape::Words(&["beginning", "end"]), Sh
 
 pub(in crate::scenario) const PROCESSING: TableSpec = TableSpec {
     title: "`processing`",
-    doc: "The settings for how an application processes records.",
+    doc: "Settings that control how an application processes records.",
     keys: &[
         may("per-record", Shape::Time, "The time needed to process one record. Default: 0s."),
         may("per-poll", Shape::Time, "An additional delay between polls. Default: 0s."),
@@ -247,7 +247,7 @@ pub(in crate::scenario) const SEEK: TableSpec = TableSpec {
     title: "`seek`",
     doc: "The position to seek to.",
     keys: &[
-        may("partition", Shape::Text, "The partition in which to seek. Default: all assigned partitions."),
+        may("partition", Shape::Text, "The partition that the seek applies to. Default: all assigned partitions."),
         must("to", BEGINNING, "The new position: \"beginning\", \"end\", { offset = 5 } or { timestamp = \"1s\" }."),
     ],
 };

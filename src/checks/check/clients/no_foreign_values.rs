@@ -38,7 +38,7 @@ impl Check for NoForeignValues {
                 None => (ViolationKind("never-sent"), "no producer sent that key and value to the partition".to_owned()),
                 Some((sent, read)) => (
                     ViolationKind("more-than-sent"),
-                    format!("that key and value were read at {read} offsets and sent only {}", counted(sent, "time")),
+                    format!("the same record appears at {read} offsets but was sent only {}", counted(sent, "time")),
                 ),
             };
             let (name, place) = (ctx.names.process(ctx.event.process), ctx.names.place(poll.partition, foreign.offset));

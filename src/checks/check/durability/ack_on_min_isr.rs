@@ -71,7 +71,7 @@ impl AckOnMinIsr {
         let copies = ledger.copies().iter().filter(counts).count();
         if answer.isr.len() < wanted || copies < wanted {
             let detail = format!(
-                "{} was acknowledged when it was on {} and the ISR was {}, but min.insync.replicas is {wanted}",
+                "{} was acknowledged while stored on {} (ISR {}), but min.insync.replicas is {wanted}",
                 ctx.names.place(ledger.partition, answer.last),
                 counted(copies, "replica"),
                 answer.isr,

@@ -127,7 +127,7 @@ impl Check for CommittedKept {
         name: "committed-kept",
         sentence: "No committed record is lost.",
         needs: "ISR or log changes after a record was committed",
-        unexercised: "after a record was committed, neither the ISR nor the log of an ISR member changed",
+        unexercised: "no ISR or in-sync replica's log changed after a record was committed",
         advisory: false,
     };
 

@@ -141,7 +141,7 @@ impl FetchedOffset {
 impl Check for FetchedOffset {
     const CLAIM: Claim = Claim {
         name: "fetched-offset",
-        sentence: "An OffsetFetch response never returns less than the group's latest committed offset.",
+        sentence: "An OffsetFetch response never returns an offset below the group's latest committed offset.",
         needs: "committed offsets fetched",
         unexercised: "no committed offset was fetched",
         advisory: false,

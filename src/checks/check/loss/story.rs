@@ -342,7 +342,7 @@ fn describe(events: &[Event], place: Place, digest: Digest) -> String {
     match sent.map(Arc::as_ref) {
         Some(SentRecord { key: Some(key), value, .. }) => format!("key {}, value {}", quote(Some(key)), quote(value.as_ref())),
         Some(SentRecord { key: None, value, .. }) => format!("value {} (no key)", quote(value.as_ref())),
-        None => "a record whose send is not in the trace".to_owned(),
+        None => "a record with no send event in the trace".to_owned(),
     }
 }
 

@@ -101,7 +101,7 @@ impl Check for EpochCache {
         name: "epoch-cache",
         sentence: "A replica's leader epoch cache matches its log.",
         needs: "leader epochs started or recovered",
-        unexercised: "no leader epoch was started or recovered",
+        unexercised: "no replica started or recovered a leader epoch",
         advisory: false,
     };
 

@@ -127,7 +127,7 @@ impl FencedNotInIsr {
         if registration.registered_at > proposed_at {
             let isr = ledger.isr();
             let detail =
-                format!("{joined} joined the ISR {isr} based on a proposal that referred to the broker's previous incarnation");
+                format!("{joined} joined the ISR {isr} through a proposal meant for its previous incarnation");
             self.report(ctx, ViolationKind("stale-proposal"), ledger, &detail);
         }
     }

@@ -42,7 +42,7 @@ impl Check for AtomicTransactions {
     const CLAIM: Claim = Claim {
         name: "atomic-transactions",
         sentence: "A transaction takes effect in all of its partitions or in none of them.",
-        needs: "outcomes of transactions and of their records",
+        needs: "transaction and record outcomes",
         unexercised: "no transaction ended",
         advisory: false,
     };

@@ -361,7 +361,7 @@ impl Display for Caption {
                 format!("{} {}{impact}.", process.subject(), outage.verb())
             }
             Self::ControllerDown { controller, outage } => {
-                format!("Controller {controller} {}. Records do not pass through it.", outage.verb())
+                format!("Controller {controller} {}. Controllers do not handle records.", outage.verb())
             }
             Self::Restarted { process, retained: Some(record) } => {
                 format!("{} restarts and still has {record}.", process.subject())

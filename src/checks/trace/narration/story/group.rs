@@ -143,7 +143,7 @@ impl StoryContext<'_> {
             LogFact::SegmentDeleted { segment } => {
                 let why = match segment.why {
                     RetentionReason::Time => "its newest record is older than retention.ms according to this broker's clock",
-                    RetentionReason::Size => "the log would still be at least retention.bytes in size without the segment",
+                    RetentionReason::Size => "the log holds at least retention.bytes even without the segment",
                     RetentionReason::BelowLogStart => "the entire segment is below the log start offset",
                 };
                 Some(format!(

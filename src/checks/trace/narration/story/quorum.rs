@@ -80,7 +80,7 @@ impl StoryContext<'_> {
                 let leader = leader?;
                 let was_leader = self.before.process(self.event.process).is_some_and(|known| known.quorum.active.is_some());
                 let lost = if was_leader {
-                    " Any records that it wrote as leader but did not replicate to a majority are truncated from its log."
+                    " The former leader truncates any records that it did not replicate to a majority."
                 } else {
                     ""
                 };
@@ -90,7 +90,7 @@ impl StoryContext<'_> {
                 ))
             }
             QuorumRole::Unattached => Some(format!(
-                "{process} knows of no quorum leader in epoch {epoch} and waits for one to be elected.",
+                "{process} has no known quorum leader in epoch {epoch} and waits for one to be elected.",
                 epoch = epoch.0
             )),
             // The election and resignation events have more detailed explanations.

@@ -73,7 +73,7 @@ impl StoryContext<'_> {
                  checkpoints and then stop."
             )),
             WorldFact::ProcessStopped { .. } => Some(format!(
-                "{process} has shut down cleanly. All of its data is on disk, and a marker file records the clean shutdown."
+                "{process} has shut down cleanly. All data is on disk, and a marker file records the clean shutdown."
             )),
             WorldFact::ProcessHalted { why, .. } => Some(format!(
                 "{process} halts ({}), because it might serve incorrect data if it kept running.",

@@ -106,7 +106,7 @@ impl StoryContext<'_> {
         if let Some((offset, acked)) = self.lost_here(id, to, from).next() {
             let producer = self.names.process(acked.producer);
             text.push_str(&format!(
-                " This was the last replica that had the record at offset {}, which had been acknowledged to {producer}.",
+                " The record at offset {} was acknowledged to {producer}, and this was the last replica that had it.",
                 named(offset, self.names.keys(id), acked.key.as_ref())
             ));
         }
