@@ -53,14 +53,14 @@ impl Here {
     }
 }
 
-/// Records a log line for the service that is running on this thread, if any.
+/// Logs a line for the service that is running on this thread, if any.
 pub(super) fn log(line: String) {
     if let Some(here) = Here::get() {
         here.host.try_with_world(|world, process| world.log(process, line), here.service);
     }
 }
 
-/// A service's pending Kafka client calls. A call is pending until the service has retrieved the reply.
+/// A service's pending Kafka client calls. A call remains pending until the service retrieves its reply.
 #[derive(Debug, Default)]
 pub(super) struct Calls {
     last: u32,

@@ -1,7 +1,7 @@
 //! Runs a service's `spawn_blocking` closures deterministically.
 //!
 //! The closures run in order on a single thread, and only while the runtime is waiting for them. As a result, all closures finish
-//! before simulated time advances, and the tasks that the closures wake always run in the same order.
+//! before simulated time advances, and they always wake their tasks in the same order.
 //!
 //! Invariant: while async tasks are running, the blocking thread waits at a *gate*. A gate is a numbered barrier closure that
 //! blocks until the runtime opens it.

@@ -28,8 +28,7 @@ const BEGIN_BY: Instant = Instant(10_000_000);
 const BATCH: usize = 1_024;
 /// The maximum number of event batches queued for the caller.
 const BATCHES: usize = 16;
-/// The number of consecutive watchdog checks after which a service that has not yielded counts as stuck. The watchdog checks once
-/// per second.
+/// A service counts as stuck if it does not yield for this many consecutive watchdog checks. The watchdog runs once per second.
 const PATIENCE: usize = 10;
 const LOOK_EVERY: std::time::Duration = std::time::Duration::from_secs(1);
 
@@ -64,7 +63,7 @@ pub(super) struct Host {
     slots: Vec<Slot>,
     events: Mutex<EventSender>,
     ended: Mutex<Vec<Ended>>,
-    /// The progress information that the watchdog on the calling thread monitors.
+    /// Progress information for the watchdog, which runs on the calling thread.
     running: Arc<Mutex<Running>>,
     bootstrap_servers: String,
     /// The topics that must exist before services start. The list is cleared when the services start.
@@ -123,7 +122,7 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, services: &[Service
     let running = Arc::<Mutex<Running>>::default();
     let (scenario, options, services, watched) = (scenario.clone(), options.clone(), services.to_vec(), Arc::clone(&running));
     let (result, results) = sync_channel(1);
-    // Do not use a scoped thread, because a stuck service would block the thread forever and it could never be joined.
+    // Do not use a scoped thread, because joining it would block forever if a service got stuck.
     #[allow(clippy::disallowed_methods, reason = "this host runs each simulation on a dedicated thread")]
     let thread = std::thread::spawn(move || {
         let ran = in_simulated_time(options.seed, move || Host::run(&scenario, &options, services, channel, watched));
@@ -294,7 +293,7 @@ impl Host {
             let mut life = locked(&slot.life);
             if life.as_ref().map(|life| life.incarnation) != incarnation {
                 has_news = true;
-                // A service function that has finished is not called again until its process restarts.
+                // Once a service function has finished, it is not called again until its process restarts.
                 locked(&slot.calls).clear();
                 let former = life.take();
                 *life = incarnation.map(|incarnation| self.begin(slot, incarnation, world));

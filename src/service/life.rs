@@ -1,7 +1,7 @@
 //! One incarnation of a service: a single-threaded tokio runtime whose clock advances only when the host moves it.
 //!
 //! Tokio does not expose the deadline of its next timer. However, timers fire only at whole milliseconds after the runtime starts.
-//! The host therefore runs the runtime once per millisecond, and whenever one of the service's clients returns a reply.
+//! The host therefore drives the runtime once per millisecond, and also whenever one of the service's clients returns a reply.
 //!
 //! Invariant: the runtime runs until no task can make progress, and its clock does not advance during that time.
 
@@ -126,7 +126,7 @@ impl Life {
         self.begun.plus(Duration(ticks * TICK.0))
     }
 
-    /// Records the current time on the process's clock and returns how far tokio's clock must advance.
+    /// Stores the current time on the process's clock and returns how far tokio's clock must advance.
     pub(super) fn pass(&mut self, now: Instant) -> Duration {
         let passed = now.since(self.now);
         self.now = now;
@@ -156,7 +156,7 @@ impl Life {
         }
     }
 
-    /// Drops all of the service's tasks. The `client` module ignores any Kafka client calls that the tasks' destructors make.
+    /// Drops all of the service's tasks. The `client` module ignores any Kafka client calls from the tasks' destructors.
     pub(super) fn end(self) {
         {
             let _entered = self.runtime.enter();
@@ -217,8 +217,8 @@ impl Runnable {
     }
 }
 
-/// Advances tokio's clock from inside a blocking call. The future that tokio's `advance` returns moves the clock when it is first
-/// polled, so the future does not need to complete.
+/// Advances tokio's clock from inside a blocking call. Tokio's `advance` moves the clock on the first poll, so its future does not
+/// need to complete.
 pub(super) fn move_clock(passed: Duration) {
     let advance = pin!(tokio::time::advance(std::time::Duration::from_micros(passed.0)));
     let _ = advance.poll(&mut Context::from_waker(Waker::noop()));

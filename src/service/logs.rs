@@ -1,4 +1,4 @@
-//! Records a service's `tracing` and `log` output as events of the run. Output from `println!` is not captured and goes to the
+//! Captures a service's `tracing` and `log` output as events in the run. Output from `println!` is not captured and goes to the
 //! terminal.
 
 use std::fmt::{Debug, Write as _};

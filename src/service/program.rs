@@ -11,7 +11,7 @@ use std::task::{Context, Poll, Wake, Waker};
 
 use super::host::Gone;
 
-/// The way in which a service function finished.
+/// Describes how a service function finished.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ProgramEnd {
     Returned,

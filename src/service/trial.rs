@@ -1,8 +1,8 @@
 //! Runs a scenario with services for one or more seeds and checks what happened to the records.
 //!
-//! The checks are the same as in `tribunal test`. Every acknowledged record must be stored exactly once, be in order and be
-//! consumed, and every transaction must complete. A test can also require one output record for each input record. The scenario's
-//! own checks apply too, as in any other run.
+//! The checks are the same as in `tribunal test`. Every acknowledged record must be stored exactly once and in order, and must be
+//! consumed. Every transaction must complete. A test can also require one output record for each input record. The scenario's own
+//! checks apply too, as in any other run.
 
 use std::ops::{ControlFlow, Range};
 use std::panic::Location;
@@ -37,7 +37,7 @@ const SERVICE: &str = "service";
 #[derive(Clone, Debug)]
 pub struct ServiceTrial {
     services: Vec<Service>,
-    /// Pairs of input and output topics. Each input record must produce one output record.
+    /// The pairs of input and output topics. Each input record must produce one output record.
     each: Vec<(String, String)>,
     /// The expected number of records in each listed topic.
     counts: Vec<(String, u64)>,
@@ -325,7 +325,7 @@ impl ServiceTrial {
         failed
     }
 
-    /// Repeats the first failing runs to write their traces, and appends a `tribunal watch` command to each of their failures.
+    /// Reruns the first few failing seeds to write their traces, and appends a `tribunal watch` command to each failure.
     fn with_traces(&self, scenario: &Scenario, mut batch: Batch) -> Batch {
         let mut written: Vec<(u64, String)> = Vec::new();
         let can_be_rerun: Vec<bool> =

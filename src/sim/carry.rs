@@ -1,7 +1,7 @@
 //! Message delivery, from the sender's outbox through any link faults to the receiver.
 //!
-//! A network partition or packet loss can lose a message when it is sent. A network partition can also lose a message when it
-//! arrives. In both cases, TCP retransmits the message (see `retransmission`). A message is dropped permanently when its receiver
+//! A message can be lost at send time, due to a network partition or packet loss. It can also be lost on arrival, due to a network
+//! partition. In both cases, TCP retransmits the message (see `retransmission`). A message is dropped permanently when its receiver
 //! is gone.
 //!
 //! Invariant: every sent message is eventually either delivered or dropped, and an event records the outcome.
@@ -22,7 +22,7 @@ use crate::time::{Duration, Instant, Trail};
 
 /// The `Subject` ID that identifies random choices about connection resets. This ID does not collide with any Kafka API key.
 const RESET: u64 = 1_000;
-/// The constant that is added to a message's `Subject` ID to identify random choices about a duplicate of the message.
+/// Adding this constant to a message's `Subject` ID gives the ID for random choices about its duplicate.
 const COPY: u64 = 1 << 32;
 /// The maximum extra delay of a duplicate request, which equals `request.timeout.ms` in the `fast` profile.
 const LATE_COPY_MAX: Duration = Duration::from_secs(3);
@@ -97,7 +97,7 @@ impl World {
         }
     }
 
-    // This function is on the hot path, because every message in a run passes through it. A single loop makes those calls, so the
+    // This function is on the hot path, because every message in a run passes through it. The calls come from a single loop, so the
     // function is inlined.
     #[inline(always)]
     fn send(&mut self, from: ProcessIndex, outgoing: Outgoing) {
@@ -201,8 +201,8 @@ impl World {
     /// Puts a message on the network and applies any link faults.
     pub(super) fn launch(&mut self, flight: Flight) {
         // Choose the latency first, even if the message will be lost. Choosing the latency assigns the message a sequence number on
-        // its link, and the random choices for loss, delay and duplication reuse that number. As a result, a fault does not change
-        // the random choices for later messages.
+        // its link. The random choices for loss, delay and duplication reuse that number. As a result, a fault does not change the
+        // random choices for later messages.
         let subject = flight.body.subject(self.id(flight.from), self.id(flight.to));
         let law = self.setup.latency(flight.from, flight.to);
         let (latency, nth) = self.choices.choose_counted(ChoiceKind::Latency, subject, law);
@@ -220,7 +220,7 @@ impl World {
         if cut.is_some() || is_lost {
             let (why, fault) =
                 if cut.is_some() { (DropReason::Cut, cut) } else { (DropReason::Loss, faults.loss.map(|(fault, _)| fault)) };
-            // Messages that are already in flight were sent before the lost message, so they still arrive.
+            // Messages already in flight still arrive, because they were sent before the lost message.
             let way = Way::of(&flight.body);
             let passes_until = self.network.get_mut(flight.connection).map_or(Instant::ZERO, |known| *known.last_arrival(way));
             self.count_in_flight(&flight);

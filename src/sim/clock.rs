@@ -1,11 +1,11 @@
 //! The monotonic clock and wall clock of a simulated process.
 //!
-//! The monotonic clock (`mono`) starts at 0 when the process starts, can drift but never jumps, and is used for deadlines. The wall
-//! clock (`wall`) can both drift and jump, and is used for record timestamps, retention and segment rolling. Both clocks are
-//! derived from *true time*, which is the simulator's global time.
+//! The monotonic clock (`mono`) is used for deadlines and reads 0 when the process starts. This clock can drift, but it never
+//! jumps. The wall clock (`wall`) can both drift and jump, and is used for record timestamps, retention and segment rolling. Both
+//! clocks are derived from *true time*, which is the simulator's global time.
 //!
-//! Invariant: clock readings are exact integers. Readings are rounded down and the true time of a deadline is rounded up, so a
-//! deadline never fires early according to the local clock.
+//! Invariant: clock readings are exact integers. Readings are rounded down, and deadlines are rounded up when converted to true
+//! time. A deadline therefore never fires early according to the local clock.
 
 use crate::time::{Instant, Timestamp};
 

@@ -1,4 +1,4 @@
-//! Connection establishment while a fault prevents the client from reaching the server.
+//! Simulates connection setup when a fault prevents the client from reaching the server.
 //!
 //! The client's operating system retransmits its connection request (SYN) until one attempt gets through. Any requests that the
 //! client sent in the meantime are then delivered. Kafka clients, including brokers that act as clients, time out before the
@@ -77,7 +77,7 @@ impl World {
         self.network.attempts.insert(number, attempt);
     }
 
-    /// Returns the connections that a process has opened but that are not yet established.
+    /// Returns the connections that a process is still trying to establish.
     pub(super) fn connecting_of(&self, client: ProcessIndex) -> Vec<(ProcessId, Purpose)> {
         if self.network.attempts.is_empty() {
             return Vec::new();

@@ -3,9 +3,9 @@
 //! Writes go to the page cache and become durable only when the file is synced. As on Linux, a directory must be synced separately
 //! to make its entries durable. The disk counts its calls, and the simulator chooses their latency (see [`Calls`]).
 //!
-//! Invariant: synced state survives a power failure. The synced state includes each file's synced prefix, each directory's entries
-//! as of the last [`Disk::sync_folder`], and each log directory's subdirectories as of its last sync. Only a sync that fails or
-//! falsely reports success can break this invariant.
+//! Invariant: synced state survives a power failure. The synced state includes each file's synced prefix and each directory's
+//! entries as of the last [`Disk::sync_folder`]. A log directory also keeps the subdirectories that existed at its last sync. Only
+//! a sync that fails or falsely reports success can break this invariant.
 //!
 //! Random choices determine what happens to unsynced state in a power failure. A file keeps an arbitrary prefix of its unsynced
 //! bytes, so a record batch can be torn even within a sector. One sector of the surviving prefix may also be lost. A directory
@@ -125,13 +125,13 @@ impl SimDisk {
         self.faults.remove(id);
     }
 
-    /// Returns whether any disk call that a fault affected is still waiting to be reported.
+    /// Returns whether a fault has affected any disk call that has not been reported yet.
     #[must_use]
     pub fn has_faulted(&self) -> bool {
         self.faults.has_struck()
     }
 
-    /// Removes and returns the unreported disk calls that faults have affected, in order.
+    /// Removes and returns the affected disk calls that have not been reported yet, in order.
     pub fn take_faulted(&mut self) -> Vec<Faulted> {
         self.faults.take_struck()
     }
@@ -163,8 +163,8 @@ impl SimDisk {
     fn make_folder(&mut self, folder: Folder) -> &mut Entries {
         let unsynced = &mut self.unsynced;
         let entries = self.folders.entry(folder).or_insert_with(|| {
-            // Only creating a partition directory counts as a directory operation. Log directories exist from the start, and the
-            // directory of a deleted partition is created by a rename.
+            // Only creating a partition directory counts as a directory operation. Log directories exist from the start, and a
+            // deleted partition's directory is the result of a rename.
             if let Folder::Log(..) = folder {
                 unsynced.push(FolderOperation::Made(folder));
             }
@@ -187,8 +187,8 @@ impl SimDisk {
         Some(strike)
     }
 
-    /// Fails a change to a directory entry or file length if a fault rule matches. Such changes are atomic, so they never partially
-    /// succeed.
+    /// Returns an error if a fault rule matches this change to a directory entry or file length. Such changes are atomic, so they
+    /// never partially succeed.
     fn fail_change(&mut self, file: FilePath) -> Result<(), StorageError> {
         self.calls.writes += 1;
         let Some(strike) = self.strike(DiskCall::Change, file) else { return Ok(()) };
@@ -251,7 +251,7 @@ impl Disk for SimDisk {
         let missing = || StorageError::NoSuchFile(from.to_string());
         let entries = Arc::make_mut(self.folders.get_mut(&from.folder).ok_or_else(missing)?);
         let file = entries.take(from.name).ok_or_else(missing)?;
-        // Keep the replaced file until the directory is synced, because a power failure could restore it until then.
+        // Keep the replaced file until the directory is synced, because a power failure could still undo the rename.
         let replaced = entries.put(to.name, file);
         self.used -= replaced.as_ref().map_or(0, DiskFile::length);
         entries.unsynced.push(Operation::Renamed { from: from.name, to: to.name, replaced });

@@ -1,6 +1,6 @@
 //! Measures the impact of each fault on a run.
 //!
-//! Reports point out faults that had no effect, because such a run shows nothing about how the cluster handles those faults.
+//! The report flags any fault that had no effect, because the run then says nothing about how the cluster handles that fault.
 
 use std::fmt;
 
@@ -33,7 +33,7 @@ pub struct Impact {
     pub refused: u64,
     /// The number of commands sent to the admin client.
     pub orders: u64,
-    /// The number of inputs that processes handled while this fault skewed their clocks.
+    /// The number of inputs that were handled while this fault was skewing a process's clocks.
     pub readings_skewed: u64,
     /// The total time that the affected processes were down or paused.
     pub stopped: Duration,

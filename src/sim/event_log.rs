@@ -1,4 +1,4 @@
-//! Buffers the events of a run until the host collects them, and recycles the buffers that state machine steps use.
+//! Buffers the events of a run until the host collects them, and reuses buffers across state machine steps.
 
 use std::panic::Location;
 
@@ -12,7 +12,7 @@ use crate::time::{Instant, Trail};
 pub(super) struct EventLog {
     events: Vec<LocatedEvent>,
     next_step: Step,
-    /// Empty buffers recycled from earlier state machine steps, so that most steps need no allocation.
+    /// A pool of empty buffers from earlier state machine steps, which lets most steps avoid allocating.
     spare_events: Vec<LocatedEvent>,
     spare_effects: Vec<Vec<Effect>>,
 }
@@ -35,7 +35,8 @@ impl EventLog {
         step
     }
 
-    /// Returns an empty outbox for the next [`Turn`](super::world::Turn). The outbox continues the numbering of the events so far.
+    /// Returns an empty outbox for the next [`Turn`](super::world::Turn). Event numbering in the outbox continues from the last
+    /// event.
     #[inline]
     pub(super) fn outbox(&mut self, last_effect: Option<u32>, connecting: Vec<(ProcessId, Purpose)>) -> Outbox {
         let (events, effects) = (std::mem::take(&mut self.spare_events), self.spare_effects.pop().unwrap_or_default());

@@ -1,6 +1,6 @@
 //! Updates the simulator's own state from the events that processes emit.
 //!
-//! Role tracking, the limits on random faults and fault triggers all depend on these events.
+//! Role tracking, fault triggers and the limits on random faults all depend on these events.
 //!
 //! Invariant: processing the same event twice has no additional effect.
 
@@ -75,8 +75,8 @@ impl World {
                 slot.is_in_quorum = slot.is_in_quorum || matches!(role, QuorumRole::Leader | QuorumRole::Follower);
             }
             RaftFact::VotersChanged { voters } => Arc::make_mut(&mut self.roles).change_voters(process, voters),
-            // Avoid calling `make_mut` when possible. Metadata commits are frequent, and `make_mut` copies `roles` if a clone of
-            // the simulation shares that value.
+            // Avoid calling `make_mut` when possible. Metadata commits are frequent, and `make_mut` copies `roles` whenever it is
+            // shared with a clone of the simulation.
             RaftFact::MetadataCommitted { end, .. } if self.roles.is_voter_change_pending() => {
                 Arc::make_mut(&mut self.roles).commit_voters(*end);
             }

@@ -1,9 +1,9 @@
 //! Connection authentication, including certificates, passwords and security faults.
 //!
 //! The simulator does not model TLS and SASL handshakes as separate messages. Instead, authentication happens when a server reads
-//! the first request on a connection. Each side validates the other side's certificate against its own wall clock, and the broker
-//! then receives the client's credentials along with the request. An authentication failure closes the connection, and the client
-//! sees a failed connection attempt.
+//! the first request on a connection. Each side validates the other side's certificate against its own wall clock. The broker then
+//! receives the client's credentials along with the request. An authentication failure closes the connection, and the client sees a
+//! failed connection attempt.
 //!
 //! Invariant: a connection is authenticated once. The connection stays open after its certificates expire or its password changes,
 //! unless `connections.max.reauth.ms` requires reauthentication.
@@ -30,7 +30,7 @@ use crate::security::{ANONYMOUS, AclFilter, Identity, Login, Peer, ScramMechanis
 use crate::time::{Duration, Instant, Timestamp, Trail};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-/// The minimum number of stored authentication sessions that triggers a cleanup of the sessions of closed connections.
+/// The sessions of closed connections are not cleaned up until at least this many authentication sessions are stored.
 const SESSIONS_KEPT: usize = 256;
 
 /// The authentication state of a simulation. Most simulations do not enable security.
@@ -41,7 +41,7 @@ pub(super) struct Handshakes {
     /// periods are relative to this time.
     start_us: i64,
     certificates: SortedMap<Holder, Validity>,
-    /// The current client-side password of each user whose password has changed.
+    /// The password that clients currently send, for each user whose password has changed.
     passwords: SortedMap<String, Secret>,
     sessions: SortedMap<ConnectionNumber, Session>,
     sweep_at: usize,
@@ -57,7 +57,7 @@ struct Session {
     /// The time at which a simulated client must reauthenticate.
     ends: Option<Instant>,
     is_refused: bool,
-    /// Whether the connection no longer existed at the last cleanup. The session is kept until the next cleanup, because requests
+    /// Whether the connection was already gone at the last cleanup. The session is kept until the next cleanup, because requests
     /// from the connection may still be in a server's inbox.
     is_stale: bool,
 }
@@ -185,7 +185,7 @@ impl World {
         Ok(peer)
     }
 
-    /// Records that the server has received a connection's credentials, so that later requests omit them.
+    /// Marks a connection's credentials as received by the server, so that later requests omit them.
     pub(super) fn note_login(&mut self, connection: ConnectionNumber, peer: &Peer) {
         if let Some(session) =
             self.handshakes.as_mut().and_then(|all| all.sessions.get_mut(&connection)).filter(|_| peer.login.is_some())
@@ -296,8 +296,8 @@ impl World {
         self.handshakes.as_ref().map_or(Secret::FIRST, |all| all.password_of(user))
     }
 
-    /// Returns the inclusive validity period of the holder's current certificate, or `None` if the scenario defines no certificate
-    /// for the holder.
+    /// Returns the validity period (inclusive) of the holder's current certificate, or `None` if the scenario gives the holder no
+    /// certificate.
     #[must_use]
     pub fn validity_of(&self, holder: &Holder) -> Option<(Timestamp, Timestamp)> {
         let all = self.handshakes.as_ref()?;

@@ -1,9 +1,9 @@
-//! Records the external inputs to a running simulation so that the run can be replayed.
+//! Captures the external inputs to a running simulation so that the run can be replayed.
 //!
 //! The inputs include time advances, external clients and their requests, and additions to the scenario.
 //!
-//! Invariant: the same scenario, seed and sequence of inputs always produce the same events. Therefore, while recording is enabled,
-//! every externally called [`World`] method that changes the simulation records its call here.
+//! Invariant: the same scenario, seed and sequence of inputs always produce the same events. While recording is enabled, [`World`]
+//! therefore logs every external call that changes the simulation.
 
 use super::queue::EventQueue;
 use std::sync::Arc;
@@ -23,9 +23,9 @@ use crate::time::Instant;
 pub enum WorldInput {
     /// A call to `new` with the scenario's text. This input is always recorded first.
     New { text: String, seed: u64 },
-    /// A series of `count` calls to `begin_by`. Each call passed the time of the next entry in the event queue.
+    /// A series of `count` calls to `begin_by`. The argument of each call was the time of the next entry in the event queue.
     Entries { count: u32 },
-    /// A series of `count` calls to `begin_by`. Each call passed the time `end`.
+    /// A series of `count` calls to `begin_by`. The argument of each call was `end`.
     Until { end: Instant, count: u32 },
     /// A call to `connect`.
     Connect { client: ProcessId, server: ProcessId },
@@ -56,7 +56,7 @@ impl InputLog {
         }
     }
 
-    /// Records a request to advance the simulation to `end`. Most inputs are time advances, so consecutive identical advances are
+    /// Logs a request to advance the simulation to `end`. Most inputs are time advances, so consecutive identical advances are
     /// stored as a count.
     pub(super) fn note_advance(&mut self, end: Instant, queue: &EventQueue) {
         let Some(inputs) = &mut self.0 else { return };

@@ -65,7 +65,7 @@ impl World {
         let (effects, inbox) = self.slots[index].end(kind);
         self.queue.clear(index, Timer::TurnEnd);
         self.queue.clear(index, Timer::Deadline);
-        // The trace already records these messages as sent, so it must also record that they were dropped.
+        // The trace already shows these messages as sent, so it must also show that they were dropped.
         for effect in &effects {
             if let Effect::Send(outgoing) = effect {
                 self.drop_unsent(index, outgoing);
@@ -81,8 +81,8 @@ impl World {
             self.drop_message(&flight, DropReason::DeadPeer, None);
         }
         self.discard_held_of(index, kind);
-        // Close the process's own connections before sending resets. A combined broker and controller is its own client and must
-        // not receive a reset from itself.
+        // Close the process's own connections before sending resets. A server in combined mode connects to itself, and must not
+        // send itself a connection reset.
         for connection in self.network.forget_client(index) {
             self.leave_connection(connection, DropReason::DeadPeer);
         }
@@ -149,7 +149,7 @@ impl World {
         }
         let has_work = slot.is_busy || !slot.inbox.is_empty();
         self.emit(self.id(index), trail, WorldFact::ProcessResumed {});
-        // The `TurnEnd` timer is still set if the pause ended before the process would have finished its current input. If the
+        // If the pause ended before the current input was due to finish, the `TurnEnd` timer is still set. If the
         // timer fired during the pause, set the timer again.
         if has_work && !self.queue.is_set(index, Timer::TurnEnd) {
             self.slots[index].is_busy = true;
@@ -193,8 +193,7 @@ impl World {
     /// Delivers an input to a process. A free process handles the input immediately, and any other process queues it in its inbox.
     pub(super) fn deliver(&mut self, index: ProcessIndex, input: PendingInput) -> Option<Turn> {
         let slot = &mut self.slots[index];
-        // Only a command can reach a process that is down, because the network drops that process's messages and its timers are
-        // cleared.
+        // Only commands can reach a process that is down, because its messages are dropped and its timers are cleared.
         if !slot.is_up {
             return None;
         }
@@ -313,7 +312,7 @@ impl PowerLuck for PowerChoices<'_> {
     }
 
     fn torn_sector(&mut self, file: FilePath, sectors: u64) -> Option<u64> {
-        // A sector is lost in about one out of four power failures.
+        // About one in four power failures destroys a sector.
         let sector = self.choose(ChoiceKind::TornSector, &file, sectors.saturating_mul(4), sectors);
         Some(sector).filter(|sector| *sector < sectors)
     }

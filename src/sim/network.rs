@@ -50,8 +50,7 @@ impl Flight {
 pub enum Body {
     Request(CorrelationId, Request),
     Response(CorrelationId, Response),
-    /// The connection has ended, either because the server side refused or closed it (a TCP reset) or because the client side timed
-    /// out.
+    /// The server refused or closed the connection (a TCP reset), or the connection timed out on the client side.
     Reset(CloseReason),
 }
 
@@ -116,7 +115,7 @@ pub(super) struct Network {
     launched: u64,
     /// The requests that are waiting for the response to an earlier request on their connection, in arrival order.
     waiting: Vec<Arc<Flight>>,
-    /// The retransmission state of each connection direction that has lost a message.
+    /// The retransmission state for each connection and direction in which a message was lost.
     pub recoveries: SortedMap<(ConnectionNumber, Way), Recovery>,
     /// The connections that are still being established.
     pub attempts: SortedMap<ConnectionNumber, Attempt>,
@@ -235,7 +234,7 @@ impl Network {
         (connection.number == number && !connection.is_forgotten).then_some(connection)
     }
 
-    /// Records that a message on this connection is no longer in flight.
+    /// Notes that a message on this connection is no longer in flight.
     pub(super) fn landed(&mut self, number: ConnectionNumber) {
         if let Some(connection) = self.get_mut(number) {
             connection.in_flight -= 1;
@@ -254,7 +253,7 @@ impl Network {
         Some(flight)
     }
 
-    /// Returns the waiting requests that the server can read now that it has sent a response. The list ends with the first request
+    /// Returns the queued requests that become readable once the server has sent a response. The list ends with the first request
     /// that expects a response.
     pub(super) fn next_requests(&mut self, number: ConnectionNumber) -> Vec<Arc<Flight>> {
         let mut next = Vec::new();

@@ -24,7 +24,7 @@ use crate::time::{Instant, Trail};
 /// A response or connection reset that has arrived for an external client.
 pub type Arrival = (ConnectionNumber, Message);
 
-/// The way in which a server responds to new connection attempts.
+/// Describes how a server responds to new connection attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reachable {
     Yes,
@@ -104,9 +104,8 @@ impl World {
         self.network.answers.begin_call(connection, api);
     }
 
-    /// Records that the response to an external API call is ready. Returns `true` if a response fault may apply. In that case, the
-    /// caller sends one more simulated request, and the fault treats the response to that request as the response to the whole
-    /// call.
+    /// Marks the response to an external API call as ready. Returns `true` if a response fault may apply. In that case, the caller
+    /// sends one more simulated request, whose response stands in for the response to the whole call.
     pub fn end_call(&mut self, connection: ConnectionNumber) -> bool {
         self.outside.inputs.note(|| WorldInput::Call { connection, api: None });
         self.network.answers.end_call(connection)

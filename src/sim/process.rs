@@ -43,7 +43,7 @@ impl ProcessIndex {
 #[allow(clippy::large_enum_variant, reason = "there are few processes, and most turns belong to the large `Node` variant")]
 #[derive(Clone, Debug)]
 pub enum Process {
-    /// A broker, a controller or a combined broker and controller.
+    /// A broker, a controller, or a server with both roles.
     Node(Node),
     Producer(Producer),
     Consumer(Consumer),
@@ -179,7 +179,7 @@ impl RandomDiskFault {
 pub(super) struct PendingCrash {
     pub fault: FaultIndex,
     pub kind: CrashKind,
-    /// The number of effects, such as sending a message, that the process performs before the crash.
+    /// The number of effects (such as message sends) that the process performs before the crash.
     pub last_effect: u32,
 }
 
@@ -241,7 +241,7 @@ impl Slot {
 
     /// Ends the current incarnation and returns its unapplied effects and unhandled inputs.
     pub(super) fn end(&mut self, crash: CrashKind) -> (Vec<Effect>, VecDeque<PendingInput>) {
-        // A disk affected by a random fault can lose more data than this crash alone would destroy.
+        // If a random fault has affected the disk, the data loss can be worse than this crash alone would cause.
         let suspected = self.suspected_loss.take().unwrap_or(crash);
         let faulted = self.disk_fault.map_or(crash, |fault| fault.worst_loss);
         self.last_crash = worse(worse(crash, suspected), faulted);
@@ -268,7 +268,7 @@ impl Slot {
     }
 }
 
-/// Returns the kind of crash that loses more data.
+/// Returns whichever of two kinds of crash causes more data loss.
 pub(super) fn worse(one: CrashKind, other: CrashKind) -> CrashKind {
     match (one, other) {
         (CrashKind::DiskReplaced, _) | (_, CrashKind::DiskReplaced) => CrashKind::DiskReplaced,

@@ -1,8 +1,8 @@
 //! The simulator's event queue, which holds faults, in-flight messages and timers.
 //!
 //! Every process has one timer of each kind. Entries are ordered by the tuple `(time, class, tie, process, source, sequence)`.
-//! Among entries that are due at the same instant, faults run first, then timers and then messages. This order applies even to a
-//! fault that was added at that very instant.
+//! Among entries that are due at the same instant, faults run first, then timers and then messages. This order applies even if a
+//! fault is added at the instant when it is due.
 //!
 //! `tie` is a random tiebreaker that is chosen only when two entries of the same class are due at the same instant. With
 //! `randomness = "none"`, all tiebreakers are equal, so the last three fields of the tuple determine the order. Faults have no
@@ -52,7 +52,7 @@ pub(super) struct EventQueue {
     timers: TimerTree,
     /// The tiebreaker of each timer, or [`UNDRAWN`] if none has been chosen.
     ties: Vec<u64>,
-    /// The cached timers from the most recent instant at which several timers were due.
+    /// A cache of the timers that were most recently due at the same instant.
     tied: TiedTimers,
 }
 
@@ -62,7 +62,7 @@ pub(super) struct EventQueue {
 struct TiedTimers {
     at: Instant,
     drawn: SortedSet<(u64, usize)>,
-    /// The timers that were set to this instant after tiebreakers were last chosen.
+    /// The timers that have been scheduled for this instant since tiebreakers were last chosen.
     undrawn: Vec<usize>,
 }
 
@@ -122,7 +122,7 @@ impl<T> Ord for QueueEntry<T> {
 /// The expiry time of a timer that is not set.
 const NEVER: Instant = Instant(u64::MAX);
 
-/// A binary tree of timer expiry times in which setting a timer takes logarithmic time. The timers are the leaves, and each inner
+/// A binary tree of timer deadlines. Setting a timer takes logarithmic time. The timers are the leaves, and each inner
 /// node stores the earliest time in its subtree. The root is node 1, and the children of node n are nodes 2n and 2n + 1.
 #[derive(Clone, Debug)]
 struct TimerTree {
@@ -220,7 +220,7 @@ impl EventQueue {
         self.names = names;
     }
 
-    /// Schedules a fault task. `order` sorts tasks that are due at the same instant.
+    /// Schedules a fault task. Tasks that are due at the same instant are sorted by `order`.
     pub(super) fn push_fault(&mut self, at: Instant, order: u64, task: FaultTask) {
         self.faults.push(Reverse(QueueEntry { at, tie: UNDRAWN, process: 0, source: 0, sequence: order, what: task }));
     }

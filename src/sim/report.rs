@@ -57,7 +57,7 @@ impl World {
         self.is_over
     }
 
-    /// Returns the message of the state machine assertion that ended the run, if any.
+    /// Returns the panic message if a failed state machine assertion ended the run.
     #[must_use]
     pub fn failed_assertion(&self) -> Option<&str> {
         self.failed_assertion.as_deref().map(String::as_str)
@@ -97,8 +97,8 @@ impl World {
         self.queue.in_flight()
     }
 
-    /// Returns the state machine of a running server. Tests use this method to compare a server's state with the trace, and all
-    /// other code reads only the trace.
+    /// Returns the state machine of a running server. Tests use this method to compare a server's state with the trace. All other
+    /// code reads only the trace.
     #[must_use]
     pub fn node(&self, process: ProcessId) -> Option<&Node> {
         match self.slots[self.index_of(process)].process.as_deref()? {

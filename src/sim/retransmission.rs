@@ -1,10 +1,10 @@
-//! TCP retransmission of messages that a link has lost.
+//! Simulates TCP retransmission of lost messages.
 //!
-//! TCP delivers the messages in each direction in order, so a lost message blocks every message sent after it. The sender first
-//! retransmits after one round trip plus 0.2 s, and then retransmits whenever the time since the original send has doubled. The
-//! blocked messages are sent one round trip after a successful retransmission. A network partition can therefore stall a connection
-//! for up to twice the partition's duration. A single lost message stalls a connection for about 0.2 s, or less if a later message
-//! arrives and reveals the gap to the sender.
+//! TCP delivers the messages in each direction in order, so a lost message blocks every message sent after it. The first
+//! retransmission happens after one round trip plus 0.2 s. Each later retransmission happens when the time since the original send
+//! has doubled. The blocked messages are sent one round trip after a successful retransmission. A network partition can therefore
+//! stall a connection for up to twice the partition's duration. A single lost message stalls a connection for about 0.2 s, or less
+//! if a later message arrives and reveals the gap to the sender.
 //!
 //! TCP acknowledgments travel in the opposite direction. If only that direction is blocked, messages keep arriving until the first
 //! acknowledgment is overdue. The sender then stops, just as if the messages had been lost.
@@ -39,7 +39,7 @@ const ATTEMPTS_MAX: u32 = 15;
 /// The retransmission limit for a connection that the client has closed (`tcp_orphan_retries`). The limit is reached about a minute
 /// after the first loss.
 const CLOSED_ATTEMPTS_MAX: u32 = 8;
-/// The constant that is added to a message's `Subject` ID to identify random choices about retransmissions of the message.
+/// Adding this constant to a message's `Subject` ID gives the ID for random choices about its retransmissions.
 const AGAIN: u64 = 1 << 34;
 
 /// The direction of traffic on a connection. Connection resets travel in the same direction as responses.
@@ -84,7 +84,7 @@ impl Recovery {
 
     /// Queues a message behind the lost message, because TCP delivers in order (head-of-line blocking).
     fn hold(&mut self, flight: Arc<Flight>) {
-        // Insert by sequence number, because messages that were already in flight at the time of the loss are added after newer
+        // Insert in sequence order, because messages that were in flight during the loss reach this queue later than newer
         // messages.
         let index = self.held.partition_point(|other| other.sequence < flight.sequence);
         self.held.insert(index, flight);
@@ -116,7 +116,7 @@ impl World {
         !recoveries.is_empty() && recoveries.get(&flight.stream()).is_some_and(is_behind)
     }
 
-    /// Records that a link lost a message, which must now wait for retransmission. Messages that arrive after `passes_until` were
+    /// Marks a message as lost and queues it for retransmission. Messages that arrive after `passes_until` were
     /// sent after the lost message.
     pub(super) fn lose(&mut self, flight: Arc<Flight>, why: DropReason, fault: Option<FaultIndex>, passes_until: Instant) {
         self.tell_held(&flight, why, fault);
@@ -131,7 +131,7 @@ impl World {
         }
     }
 
-    /// Records that a message cannot be acknowledged because the reverse direction of its link is blocked.
+    /// Notes that a message cannot be acknowledged because the reverse direction of its link is blocked.
     pub(super) fn miss_acknowledgement(&mut self, flight: &Flight, fault: FaultIndex) {
         if !self.network.recoveries.contains_key(&flight.stream()) {
             self.begin_recovery(flight, (DropReason::Cut, Some(fault)));
@@ -202,7 +202,7 @@ impl World {
             recovery.passes_until = self.schedule(oldest, latency);
             recovery.is_only_unacknowledged = true;
         }
-        // The fault that originally lost the message may have ended, and a different fault may be blocking the message now.
+        // The fault that caused the original loss may have ended, and a different fault may be blocking the message now.
         if let Some(fault) = there.or(back).filter(|fault| recovery.fault != Some(*fault)) {
             recovery.fault = Some(fault);
             self.faults.add_impact(Some(fault), |impact| impact.held += 1);

@@ -21,7 +21,7 @@ pub(super) struct Roles {
     /// The latest committed voter set. While a voter change is uncommitted, either the old or the new set may end up as the quorum.
     committed_voters: Arc<VoterSetFacts>,
     unfenced: BrokerSet,
-    /// The consumer that each partition was most recently assigned to, for each consumer group.
+    /// The most recent owner of each partition in each consumer group.
     owners: SortedMap<GroupId, SortedMap<TopicPartition, ProcessId>>,
 }
 
@@ -63,8 +63,8 @@ impl Roles {
         }
     }
 
-    /// Records that a server has this voter set in its log. The leader's set always takes precedence, because the leader's log is
-    /// the log that will be committed.
+    /// Notes that a server has this voter set in its log. The leader's set always takes precedence, because the leader's log
+    /// determines what is committed.
     pub(super) fn change_voters(&mut self, server: ProcessId, voters: &Arc<VoterSetFacts>) {
         let is_newer = (voters.epoch, voters.offset) > (self.voters.epoch, self.voters.offset);
         if is_newer || self.controller() == Some(server) {

@@ -22,12 +22,12 @@ pub const TRACE_FORMAT: u32 = 1;
 
 #[derive(Debug)]
 pub(super) struct Setup {
-    /// All processes, with brokers first, then controllers, and then clients in ID order.
+    /// The list of all processes: brokers first, then controllers, and then clients in ID order.
     processes: Vec<ProcessSpec>,
     brokers: usize,
     /// The number of dedicated controllers, which are not also brokers.
     lone_controllers: usize,
-    /// The servers with the controller role, with the initial voters before the standby controllers.
+    /// The servers that have the controller role. The initial voters come before the standby controllers.
     pub controllers: Vec<ProcessId>,
     /// The number of initial voters.
     voters: usize,
@@ -38,7 +38,7 @@ pub(super) struct Setup {
     pub is_voter_uuid_on: bool,
     pub topic_defaults: TopicConfig,
     pub end: Instant,
-    /// In a multi-region scenario, the latest time until which topic creation is delayed to wait for all brokers. The wait is
+    /// In a multi-region scenario, topic creation waits for all brokers until this deadline. The wait is
     /// limited because a broker may never come up.
     pub topics_wait_until: Instant,
     latency: LatencyTable,

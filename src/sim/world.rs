@@ -38,8 +38,8 @@ use crate::time::{Duration, Instant, Trail};
 
 /// The simulated time that a process takes to handle one input, excluding disk latency.
 const TURN_TIME: Duration = Duration(5);
-/// If disk latency blocks a process for at least this long, the process keeps sending heartbeats while it is blocked. Shorter
-/// blocking periods simply delay the heartbeats.
+/// If disk latency blocks a process for at least this long, the process keeps sending heartbeats while it is blocked. A shorter
+/// disk wait simply delays the heartbeats.
 const LONG_TURN: Duration = Duration::from_secs(1);
 
 /// An event and the source location that emitted it.
@@ -219,8 +219,8 @@ impl World {
         turn
     }
 
-    /// Advances the simulation to the next [`Turn`] that begins at or before `end`. If there is none, advances the time to `end`
-    /// and returns `None`.
+    /// Advances the simulation to the next [`Turn`] that begins at or before `end`. If no such turn exists, advances the time to
+    /// `end` and returns `None`.
     pub fn begin_by(&mut self, end: Instant) -> Option<Turn> {
         self.outside.inputs.note_advance(end, &self.queue);
         let end = end.min(self.setup.end);
@@ -273,7 +273,7 @@ impl World {
         turn.failed_assertion = outcome.err();
     }
 
-    /// Records the events that a process emitted during a [`Turn`], and applies the resulting effects.
+    /// Stores the events that a process emitted during a [`Turn`], and applies the resulting effects.
     pub fn end(&mut self, mut turn: Turn) {
         self.end_in_place(&mut turn);
     }
@@ -301,7 +301,7 @@ impl World {
         // Collect the disk calls even if the process is about to terminate, so that they do not slow down the next incarnation.
         let (latency, is_stalled) = self.disk_latency(index);
         let error = out.effects.iter().find_map(|effect| if let Effect::Halt { why } = effect { Some(why.clone()) } else { None });
-        // A pending crash happens now, even if the process produced fewer effects than the crash was waiting for.
+        // A pending crash happens now, even if the process produced too few effects to reach the planned crash point.
         let crash = self.slots[index].pending_crash;
         if crash.is_some() || error.is_some() || out.effects.iter().any(|effect| matches!(effect, Effect::Exit)) {
             // The effects that the process produced before terminating still take place.
@@ -318,8 +318,7 @@ impl World {
         slot.deadline = deadline;
         slot.pending_effects = out.effects;
         self.queue.set(index, Timer::TurnEnd, end);
-        // A busy process handles no inputs, so a deadline that expires while the process is busy fires as soon as the process is
-        // free.
+        // A busy process handles no inputs, so an expired deadline does not fire until the process is free.
         self.set_deadline_timer(index, end);
         if is_stalled || latency >= LONG_TURN {
             self.set_heartbeat_timer(index, heartbeat);
@@ -349,8 +348,8 @@ impl World {
         self.events.take(into);
     }
 
-    /// Returns the process starts and terminations since the previous call, in order. The changes are recorded only if the host
-    /// owns the state machines.
+    /// Returns which processes have started or terminated since the previous call, in order. The changes are recorded only if the
+    /// host owns the state machines.
     pub fn take_process_changes(&mut self) -> Vec<ProcessChange> {
         std::mem::take(&mut self.process_changes)
     }
@@ -395,7 +394,7 @@ impl World {
         }
     }
 
-    /// Returns mutable access to a process's disk, including its unflushed data.
+    /// Returns a mutable reference to a process's disk, including its unflushed data.
     pub fn disk_mut(&mut self, process: ProcessId) -> &mut SimDisk {
         let index = self.index_of(process);
         Arc::make_mut(&mut self.slots[index].disk)
@@ -415,8 +414,7 @@ impl World {
         }
     }
 
-    /// Returns the total latency of the disk calls that a process made for its last input, and whether a fault stalled any of those
-    /// calls.
+    /// Returns the total disk latency for a process's last input, and whether a fault stalled any of the disk calls.
     fn disk_latency(&mut self, index: ProcessIndex) -> (Duration, bool) {
         let slot = &mut self.slots[index];
         // Most turns do not use the disk, so avoid the atomic operation in `make_mut`.
@@ -428,8 +426,8 @@ impl World {
         let mut latency = calls.stalled.0;
         let kinds = [(calls.writes, law.write), (calls.reads, law.read), (calls.syncs, law.sync)];
         for (kind, (count, odds)) in kinds.into_iter().enumerate().filter(|(_, (count, _))| *count > 0) {
-            // Make one random latency choice for all disk calls of the same type, so that the number of calls made now does not
-            // affect later random choices.
+            // Choose one random latency for all disk calls of the same type, so that the number of calls does not affect later
+            // random choices.
             let each = self.choices.choose(ChoiceKind::DiskLatency, Subject::of(slot.id).about(kind as u64), odds);
             latency += each * u64::from(count);
         }

@@ -11,8 +11,8 @@ use crate::time::Duration;
 /// The duration of a generated scenario, which is long enough for a fault, the recovery and a second fault.
 const DURATION: Duration = Duration::from_secs(8);
 /// The Kafka releases to generate, simplest first. The empty string selects the newest release, which is the default. Releases
-/// before 4.0 are excluded because they have a known flaw that violates Kafka's guarantees: a delayed write can end up in the next
-/// transaction (KIP-890).
+/// before 4.0 are excluded because of a known flaw that violates Kafka's guarantees. In those releases, a delayed write can end up
+/// in the next transaction (KIP-890).
 const RELEASES: [&str; 3] = ["", "4.1", "4.0"];
 
 #[derive(Clone, Debug)]
@@ -20,7 +20,7 @@ struct ClusterDraw {
     brokers: u16,
     has_quorum: bool,
     release: usize,
-    /// For each topic: the partition count, the replication factor, and whether `min.insync.replicas` is 2.
+    /// Each topic's partition count and replication factor, and whether its `min.insync.replicas` is 2.
     topics: Vec<(u32, u16, bool)>,
 }
 

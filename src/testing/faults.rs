@@ -8,8 +8,8 @@
 //!   Otherwise, a replica that lost its unsynced data could stay in the ISR and become the leader, both here and in Apache Kafka.
 //! * Clients can crash, stop or lose their connections at any time, even during another fault.
 //!
-//! Each generated case is a list of small numbers. When proptest shrinks those numbers, the faults become fewer, simpler, earlier
-//! and shorter, and their target moves toward the leader of the first partition.
+//! Each generated case is a list of small numbers. Shrinking those numbers produces fewer faults that are simpler, earlier and
+//! shorter. Their targets shrink toward the leader of the first partition.
 
 use std::fmt::Write as _;
 use std::ops::Range;
@@ -53,8 +53,8 @@ const LEADERS: u32 = 3;
 /// If the scenario has services ([`ScenarioBuilder::service`](crate::ScenarioBuilder::service)), client faults target only the
 /// services.
 ///
-/// The scenario keeps its existing faults. The generated faults stay within what Kafka tolerates, so the scenario's guarantees
-/// should still pass [`check_seeds`](super::check_seeds).
+/// The scenario keeps its existing faults. The generated faults stay within what Kafka tolerates, so the scenario should still pass
+/// [`check_seeds`](super::check_seeds).
 ///
 /// ```
 /// use proptest::prelude::*;
@@ -167,8 +167,8 @@ fn table(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> 
     table
 }
 
-/// The possible fault targets, simplest first. Each target is a pair of names. The second name is the other end of the link for a
-/// link fault, and is otherwise empty.
+/// The possible fault targets, simplest first. Each target is a pair of names. For a link fault, the second name is the other end
+/// of the link. For any other fault, the second name is empty.
 struct Targets {
     servers: Vec<[String; 2]>,
     /// The brokers that can lose power without losing acknowledged records.

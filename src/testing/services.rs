@@ -38,8 +38,8 @@ impl ServiceTrial {
 
     /// Runs the services with every seed in `seeds`, and panics with a shrunk scenario if a run fails.
     ///
-    /// Shrinking reruns the services in progressively smaller scenarios. The panic message contains the smallest scenario found
-    /// that fails in the same way, and a command that replays it.
+    /// Shrinking reruns the services in progressively smaller scenarios. The panic message contains the smallest scenario that
+    /// still fails in the same way, along with a command to replay it.
     ///
     /// # Panics
     ///

@@ -31,12 +31,13 @@ pub struct Failure {
 /// Classifies a [`Failure`] without the names and numbers that vary between runs.
 ///
 /// Two failures count as the same problem if they have the same [`Failure::check`] and the same kind. [`Batch::kinds`] groups
-/// failures by this rule, and shrinking preserves both values. The wording of [`Failure::detail`] has no effect on either.
+/// failures by this rule, and shrinking preserves both values. The wording of [`Failure::detail`] affects neither grouping nor
+/// shrinking.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum FailureKind {
-    /// A check was violated. The value is the [`ViolationKind`](crate::check::ViolationKind), or the name of the check if it does
-    /// not distinguish kinds of violation.
+    /// A check was violated. The value is the [`ViolationKind`](crate::check::ViolationKind). If the check has only one kind of
+    /// violation, the value is the check's name.
     Violation(String),
     /// A count differs from its expected value. The value is the counter's name, or the topic passed to `ServiceTrial::count`.
     WrongCount(String),
@@ -147,21 +148,21 @@ pub struct Batch {
     /// The kinds of the failures, indexed by seed and check name. If a check failed several times for one seed, the kinds are in
     /// the same order as the corresponding entries in `failures`. [`Batch::failures_with_kinds`] pairs each failure with its kind.
     pub failure_kinds: BTreeMap<(u64, &'static str), Vec<FailureKind>>,
-    /// The runs that lost an acknowledged record without failing, sorted by seed. A loss is not a failure if the configuration does
-    /// not guarantee durability or if the scenario expects the loss.
+    /// The runs that lost an acknowledged record but still passed, sorted by seed. A loss is not a failure if the configuration
+    /// does not guarantee durability or if the scenario expects the loss.
     pub losses: Vec<Loss>,
-    /// The seeds in which a client's send or call failed or never received a response.
+    /// The seeds for which a send or another client call failed or never received a response.
     pub refusing: Vec<u64>,
     /// The runs in which records were stored or consumed more than once, sorted by seed.
     pub repeats: Vec<Repeats>,
-    /// The longest client wait of each run, sorted by seed. Runs in which no client waited for at least one second are omitted.
+    /// The longest client wait of each run, sorted by seed. A run is omitted if its longest wait was shorter than one second.
     pub waits: Vec<Wait>,
     /// The known Apache Kafka bugs that the runs triggered. Each bug maps to the lowest seed that triggered it and the number of
     /// affected runs.
     pub known: BTreeMap<KafkaFault, (u64, u64)>,
-    /// The disks that random faults left intact because they held the last in-sync replica of a partition.
+    /// The disks that were protected from random faults because each held the last in-sync replica of a partition.
     pub spared: Spared,
-    /// The coverage points that were reached. Each point maps to the lowest seed that reached it and the number of runs that did.
+    /// The coverage points that were reached. Each coverage point maps to the lowest seed and the number of runs that reached it.
     /// Any entry of [`MARKS`] that is missing from this map was not tested.
     pub marks: BTreeMap<&'static Mark, (u64, u64)>,
     /// The total number of events in all runs.
@@ -340,8 +341,7 @@ impl Batch {
         by_check.into_values().collect()
     }
 
-    /// Returns the number of events and the number of simulator inputs processed per second, given that the runs took `wall` in
-    /// real time.
+    /// Returns the throughput in events per second and in simulator inputs per second. `wall` is the real time that the runs took.
     #[must_use]
     pub fn rates(&self, wall: Duration) -> (u64, u64) {
         let rate = |count: u64| u64::try_from(u128::from(count) * 1_000_000 / u128::from(wall.0.max(1))).unwrap_or(u64::MAX);

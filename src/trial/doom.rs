@@ -18,12 +18,12 @@ use crate::time::{Duration, Instant};
 
 /// The number of intervals into which the time before the failure is divided.
 const MOMENTS: u64 = 12;
-/// The maximum number of passing continuations at a fork point for the failure to still count as inevitable.
+/// A failure counts as inevitable if at most this many continuations from a fork point pass.
 const SPARED: u64 = 1;
-/// The maximum number of bisection steps. This many bisections locate the point of no return to within a few simulator steps.
+/// The maximum number of bisection steps. This limit is enough to locate the point of no return to within a few simulator steps.
 const HALVINGS: u32 = 10;
 
-/// The number of continuations from one fork point that fail.
+/// The number of failing continuations from one fork point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DoomedMoment {
     pub at: Instant,
@@ -39,7 +39,7 @@ pub struct Doom {
     pub futures: u64,
     /// The fork points in chronological order. The last fork point is at the time of the failure.
     pub moments: Vec<DoomedMoment>,
-    /// The two steps between which the failure became inevitable. At the first step, the run could still have passed.
+    /// The two steps between which the failure became inevitable. At the earlier of these steps, the run could still have passed.
     pub decided: Option<(Step, Step)>,
 }
 
@@ -60,8 +60,8 @@ impl Frame {
         DoomedMoment { at: self.session.world().now(), step: self.session.world().next_step(), failing }
     }
 
-    /// Continues the run with the number of different seeds given by `futures`, and returns how many of the continuations violate
-    /// `check`.
+    /// Continues the run with different seeds, and returns how many of the continuations violate `check`. `futures` is the number
+    /// of seeds to try.
     fn failing(&self, check: &str, futures: u64) -> u64 {
         let one = |seed| {
             let Self { mut session, mut checks } = self.clone();

@@ -1,7 +1,7 @@
 //! Distributes seeds across all cores. Each run is a separate simulation on a single thread.
 //!
-//! Invariant: a seed's result does not depend on other seeds, the number of threads or thread scheduling. Seeds start in ascending
-//! order, so stopping at the first failure finds the same lowest failing seed with any number of threads.
+//! Invariant: a seed's result does not depend on other seeds, the number of threads or thread scheduling. Runs start in ascending
+//! seed order, so stopping at the first failure finds the same lowest failing seed with any number of threads.
 
 use std::ops::{ControlFlow, Range};
 use std::panic::resume_unwind;
@@ -54,8 +54,7 @@ impl Plan {
 
 /// Calls `run` in parallel for every seed in `plan`, and passes each result to `take` on the calling thread in order of completion.
 ///
-/// If `take` returns `ControlFlow::Break`, no more seeds are started, but the results of runs already in progress are still
-/// delivered.
+/// If `take` returns `ControlFlow::Break`, no new runs start, but the runs in progress still deliver their results.
 pub fn explore<R: Send>(plan: &Plan, run: impl Fn(u64) -> R + Sync, mut take: impl FnMut(u64, R) -> ControlFlow<()>) {
     let (next, is_stopped) = (AtomicU64::new(0), AtomicBool::new(false));
     let jobs = plan.jobs.clamp(1, JOBS_MAX).min(usize::try_from(plan.count()).unwrap_or(JOBS_MAX).max(1));
@@ -75,8 +74,8 @@ pub fn explore<R: Send>(plan: &Plan, run: impl Fn(u64) -> R + Sync, mut take: im
             let results = results.clone();
             let (next, is_stopped, run) = (&next, &is_stopped, &run);
             scope.spawn(move || {
-                // Check the stop flag before taking the next seed from the shared counter. Every seed that is taken then runs, so
-                // stopping never skips a seed below the highest seed that ran.
+                // Check the stop flag before taking the next seed from the shared counter. A worker then runs every seed that it
+                // takes, so stopping leaves no gaps in the tested seeds.
                 while !is_stopped.load(Ordering::SeqCst) {
                     let number = next.fetch_add(1, Ordering::SeqCst);
                     if number >= plan.count() {

@@ -184,7 +184,7 @@ pub fn miscounts(scenario: &Scenario, counts: &Counts) -> Vec<String> {
     unmet_counts(scenario, counts).map(|(_, detail)| detail).collect()
 }
 
-/// Returns the counter name and a description for each count expectation that `counts` does not meet.
+/// Returns the name and a description of each counter in `counts` that does not meet the expectation.
 fn unmet_counts<'a>(scenario: &'a Scenario, counts: &'a Counts) -> impl Iterator<Item = (&'a str, String)> {
     let expected = scenario.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
     let unmet = expected.iter().filter(|count| !count.is_met(counts));
@@ -209,7 +209,7 @@ fn is_violated(check: &CheckResult) -> bool {
     check.status == Status::Violated
 }
 
-/// Returns the directory for files that tests write. The directory is inside cargo's target directory, so `cargo clean` removes the
+/// Returns the directory for test output files. The directory is inside cargo's target directory, so `cargo clean` removes the
 /// files.
 #[cfg(any(feature = "service", feature = "testing"))]
 pub(crate) fn output_folder() -> std::path::PathBuf {

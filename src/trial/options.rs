@@ -65,7 +65,7 @@ impl<'a> Trial<'a> {
 
     /// Adds a custom check. `new_check` creates a fresh instance of the check for each run.
     ///
-    /// The check observes the run as it happens and can see which records are committed. Its result is the last entry in
+    /// The check observes the run as it happens and can see which records are committed. The check's result is the last entry in
     /// [`Outcome::checks`].
     ///
     /// ```

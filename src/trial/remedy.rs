@@ -6,8 +6,8 @@ use crate::check::{Account, CheckResult, Status};
 use crate::config::{Variant, Variants};
 use crate::scenario::Scenario;
 
-/// Reruns the scenario with each fix that the verdict suggests. If the scenario enables behaviors of older Kafka releases, also
-/// tries replacing each one with the current behavior. Settings that are already in effect are skipped.
+/// Reruns the scenario with each fix that the verdict suggests. Also tries the current Kafka behavior in place of each older
+/// behavior that the scenario enables. Settings that are already in effect are skipped.
 ///
 /// Returns the verdict with the first fix that prevents the loss, or with a note that no fix worked.
 #[must_use]

@@ -30,7 +30,7 @@ impl Outcome {
         self.verdict_with_command(check, again.as_deref())
     }
 
-    /// Like [`Outcome::verdict`], but the caller provides the command that reproduces the run.
+    /// Like [`Outcome::verdict`], but takes the command that reproduces the run as an argument.
     #[must_use]
     pub fn verdict_with_command(&self, check: &CheckResult, again: Option<&str>) -> Verdict {
         let verdict = Verdict::of(self.events(), check, again);

@@ -13,10 +13,10 @@ use crate::time::Duration;
 use crate::trace::View;
 use crate::trace::view::ProcessState;
 
-/// The number of subsequent events to search when looking for a message that the selected step caused.
+/// The number of later events to search for a message caused by the selected step.
 const AHEAD: usize = 300;
 
-/// A process or message into which a fault can be injected.
+/// A process or message that a fault can target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
     Process(ProcessId),
@@ -68,7 +68,7 @@ pub fn targets(events: &[Event], step: Step) -> Vec<Target> {
     let index = usize::try_from(step.0).unwrap_or(usize::MAX);
     let later = events.get(index..).unwrap_or(&[]).iter().take(AHEAD);
     let sends = |event: &&Event| matches!(event.fact, Fact::Network(NetworkFact::MessageSent { .. }));
-    // For a network event, the target is the message that the event concerns. For any other event, the targets are the first
+    // For a network event, the target is the affected message. For any other event, the targets are the first
     // message that the event caused and the message that caused the event.
     let arrived = |step: Step| match event_at(events, step).map(|event| &event.fact) {
         Some(Fact::Network(NetworkFact::MessageDelivered { sent, .. })) => Some(*sent),

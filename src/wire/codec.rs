@@ -2,8 +2,8 @@
 //! tagged fields.
 //!
 //! Since KIP-482, an API version can be *flexible*. In a flexible version, each length is encoded as an unsigned varint that holds
-//! the length plus one, and every struct ends with a list of tagged fields. A decoder can preserve or ignore the tagged fields that
-//! it does not recognize.
+//! the length plus one. Every struct also ends with a list of tagged fields. A decoder can preserve or ignore the tagged fields
+//! that it does not recognize.
 
 use bytes::{Buf as _, Bytes};
 use thiserror::Error;
@@ -293,8 +293,8 @@ impl<T: Struct> Wire for Option<T> {
     }
 }
 
-/// Writes tagged fields in tag order. `known` holds the fields that exist in this version and have a non-default value, and
-/// `unknown` holds the unrecognized fields that were preserved during decoding.
+/// Writes tagged fields in tag order. `known` holds the fields that exist in this version and have a non-default value. `unknown`
+/// holds the unrecognized fields that were preserved during decoding.
 pub fn put_tagged(mut known: Tags, unknown: &Tags, out: &mut Vec<u8>) {
     known.extend(unknown.iter().cloned());
     known.sort_by_key(|(tag, _)| *tag);

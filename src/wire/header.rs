@@ -9,7 +9,7 @@ use super::codec::{Reader, Version, Wire, WireError};
 pub struct RequestHeader {
     pub api_key: i16,
     pub api_version: i16,
-    /// The ID that the response repeats, so that the client can match the response to its request.
+    /// An ID that the broker echoes, so that the client can match the response to its request.
     pub correlation_id: i32,
     /// The client's `client.id` setting.
     pub client_id: Option<String>,

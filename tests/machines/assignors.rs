@@ -133,8 +133,8 @@ impl Vector {
         }
     }
 
-    /// Returns the smallest sum of squared per-member partition counts that Kafka's assignment can reach once its remaining
-    /// unassigned partitions are assigned.
+    /// Returns the lowest imbalance that Kafka's assignment can reach once all remaining partitions are assigned. The imbalance is
+    /// the sum of the squares of the members' partition counts.
     fn least_unevenness(&self) -> usize {
         let given: BTreeSet<NamedPartition> = self.kafka.values().flatten().cloned().collect();
         let withheld: Vec<NamedPartition> = self.wanted().difference(&given).cloned().collect();
@@ -174,7 +174,7 @@ fn assert_agrees(strategy: Assignor, count: usize) {
     }
 }
 
-/// Returns the number of test vectors that match Kafka's assignment exactly and the number of test vectors that cannot be compared.
+/// Returns how many test vectors match Kafka's assignment exactly, and how many cannot be compared.
 fn compare_sticky(strategy: Assignor, count: usize) -> (usize, usize) {
     let vectors = vectors(strategy.word());
     assert_eq!(vectors.len(), count, "no line of the vectors is left out");

@@ -86,7 +86,7 @@ fn the_dirtiest_log_is_cleaned_first() {
     append(&mut cluster, other, (3, 1));
     cluster.run(millis(10_000));
     assert_eq!(cleaned(&cluster), [one, other], "each once");
-    // Between two cleaner runs, one log becomes slightly dirty and the other very dirty.
+    // Between two cleaner runs, one log becomes slightly dirty and the other becomes very dirty.
     append(&mut cluster, one, (2, 1));
     append(&mut cluster, other, (6, 1));
     cluster.run(millis(10_000));

@@ -1,5 +1,5 @@
-//! Compares our configuration tables with the definitions in Apache Kafka 4.3.0. Every Kafka configuration key must be accepted,
-//! and every key that the simulator models must have Kafka's default and range. Each deliberate difference is listed in this file
+//! Compares our configuration tables with the definitions in Apache Kafka 4.3.0. The simulator must accept every Kafka
+//! configuration key, and each modeled key must have Kafka's default and range. Each deliberate difference is listed in this file
 //! with its reason.
 
 use std::collections::BTreeMap;

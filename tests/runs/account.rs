@@ -1,5 +1,5 @@
-//! Tests the client summary, which reports what clients experienced regardless of the checks. Also tests the reporting of admin
-//! responses and the search for a setting that would have prevented a loss.
+//! Tests the client summary, which reports what clients experienced regardless of the checks. Also tests how admin responses are
+//! reported, and the search for a setting that would have prevented data loss.
 #![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
 
 use tribunal::check::account::Account;

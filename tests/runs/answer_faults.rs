@@ -147,7 +147,7 @@ fn the_late_answers_of_a_server_end_with_it() {
     assert_eq!(outcome.counts.failed, 0);
 }
 
-/// When the terminal UI offers a fault for a selected response, that fault must affect only the selected response.
+/// A fault that the terminal UI offers for the selected response must affect only that response.
 #[test]
 fn the_answer_at_the_cursor_can_be_dropped() {
     let (_, text) = stories().find(|(name, _)| *name == "06-lost-ack").expect("it is embedded");

@@ -14,7 +14,7 @@ use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant};
 use tribunal::trial::Trial;
 
-/// Enough seeds to expose a race that occurs in half of all runs.
+/// The number of seeds, which is enough to expose a race that occurs in half of all runs.
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=8;
 
 fn seconds(tenths: u64) -> Duration {
@@ -99,13 +99,13 @@ fn first_reads(lived: &Lived, client: u16) -> Vec<u64> {
 #[test]
 fn a_topic_that_is_made_again_gets_what_was_sent_meanwhile() {
     each("topic-made-again", |lived, run| {
-        // The pause covers 2 s without the topic plus the wait for the next metadata refresh.
+        // Writes pause for the 2 s in which the topic does not exist, and then until the next metadata refresh.
         assert!(lived.longest_pause < seconds(35), "{run}: {:?}", lived.longest_pause);
         assert_eq!((lived.failed, lived.unknown), (0, 0), "{run}");
         let [first, again] = first_reads(lived, 3)[..] else { panic!("{run}: two topics are read") };
         assert_eq!((first, again), (0, 0), "{run}: a reader of the consumer protocol begins each topic at its start");
-        // A classic consumer commits its offset from the deleted topic to the recreated topic, and then starts reading at the end
-        // of the recreated topic.
+        // A classic consumer commits an offset from the deleted topic after the topic has been recreated. The consumer then starts
+        // reading at the end of the new topic.
         let [first, again] = first_reads(lived, 2)[..] else { panic!("{run}: two topics are read") };
         assert!(first == 0 && again <= 24, "{run}: a classic reader begins at {first} and {again}");
     });
@@ -198,7 +198,7 @@ fn members_of_the_consumer_protocol_that_join_together_wait_for_two_heartbeats()
     });
 }
 
-/// Returns the lengths of the second and third streaks, where a streak is a sequence of consecutive keyless records sent to the
+/// Returns the lengths of the second and third streaks. A streak is a sequence of consecutive keyless records sent to the
 /// same partition.
 fn runs_of_keyless_records(linger: &str) -> Vec<usize> {
     let lived = lived("keyless", 1, &[("producer.p1.linger.ms", linger)]);

@@ -1,6 +1,5 @@
-//! Tests that a seed always produces the same run. The run must be identical when it is repeated, when it uses another simulator
-//! backend, and when a fork is replayed from its saved file. The binary's tests and CI also compare runs across processes and
-//! between debug and release builds.
+//! Tests that a seed always produces the same run. Repeating a run, using another simulator backend, or replaying a saved fork must
+//! produce identical events. The binary's tests and CI also compare runs across processes and between debug and release builds.
 
 use tribunal::event::Event;
 use tribunal::ids::Step;

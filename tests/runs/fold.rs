@@ -1,4 +1,4 @@
-//! Tests that a run's collapsed timeline is short but omits no important events.
+//! Tests that a run's collapsed timeline is short but includes every important event.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -99,8 +99,8 @@ fn every_lesson_asks_at_least_two_questions() {
     }
 }
 
-/// A scenario in which the leader crashes at 3 s and returns at 5 s, while a group processes three records and reprocesses one of
-/// them.
+/// A scenario in which the leader crashes at 3 s and restarts at 5 s. A consumer group processes three records and reprocesses one
+/// of them.
 const MEASURED: &str = r#"
 name = "measured"
 duration = "8s"

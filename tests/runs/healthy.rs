@@ -1,5 +1,5 @@
 //! Tests that clients see no errors in fault-free runs, and that transactions continue after a log directory is lost. Aborting a
-//! transaction immediately after a commit was also tested on Apache Kafka 4.3.0, where the abort succeeded in 150 of 150 attempts.
+//! transaction immediately after a commit was also tested on Apache Kafka 4.3.0, and succeeded in all 150 attempts.
 
 use std::collections::BTreeSet;
 use tribunal::check::Status;

@@ -62,7 +62,7 @@ const LAYERS: &[(&str, u32)] = &[
 /// turn contain configurations, records and messages.
 const EXCEPTIONS: &[(&str, &str)] = &[("config", "event"), ("record", "event"), ("protocol", "event")];
 
-/// The file with deprecated re-exports of modules that have moved to higher layers.
+/// The file that holds the deprecated re-exports of modules that have moved to higher layers.
 const MOVED: &str = "../src/compat.rs";
 
 /// The only files that may use madsim, threads or the wall clock.

@@ -1,4 +1,4 @@
-//! Tests tracing one record's history through a run, from the application's send to the record's final state.
+//! Tests that a record's history can be traced through a run, from the `send` call to the record's final state.
 
 use tribunal::trace::life::{at_offset, life, with_key};
 use tribunal::trace::{Names, Trace};

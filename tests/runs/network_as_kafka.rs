@@ -1,5 +1,5 @@
 //! Reproduces network faults that were measured on Apache Kafka 4.3.0, using three Linux 6.18 machines, acks=all producers, and one
-//! leader per machine. Each test compares the longest time for which some partition acknowledged no writes.
+//! leader per machine. Each test compares the longest write stall on any partition with the measured value.
 //!
 //! The cluster and its clients are defined in `tests/as-kafka/network.toml`, and each test adds its own fault.
 #![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
@@ -13,7 +13,7 @@ use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant};
 use tribunal::trial::Trial;
 
-/// The time at which each fault is injected. The leaders check their ISRs every 15 s, and this time falls between two of those
+/// The time at which each fault is injected. The leaders check their ISRs every 15 s, and the fault starts between two of those
 /// checks.
 const STRIKES: &str = "38s";
 
@@ -42,8 +42,7 @@ fn with_faults(faults: &[&str], seconds: u64, is_combined: bool, seed: u64) -> V
     };
     let faults: String = faults.iter().map(|fault| format!("\n[[faults]]\nat = \"{STRIKES}\"\n{}\n", named(fault))).collect();
     let text = if is_combined { combined } else { combined.replace("combined = true\n", "") };
-    // A network partition stops writes for up to twice as long as the partition lasts, but writes resume at most 30 s after the
-    // network heals.
+    // Writes can stall for up to twice the duration of a network partition, but they resume within 30 s after the network heals.
     let end = 38 + seconds + seconds.min(30) + 10;
     let text = text.replace("\"150s\"", &format!("\"{end}s\"")).replace("\"140s\"", &format!("\"{}s\"", end - 1));
     run(&format!("{text}{faults}"), seed)

@@ -1,5 +1,5 @@
-//! Tests how older Kafka releases behave differently. Each test runs the same cluster twice, setting `[cluster] kafka = "…"` first
-//! to the last release with the old behavior and then to the first release with the new behavior.
+//! Tests the behavior differences between Kafka releases. Each test runs the same cluster with two values of
+//! `[cluster] kafka = "…"`: the last release with the old behavior and the first release with the new behavior.
 #![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
 
 use tribunal::error::ErrorCode;
@@ -33,7 +33,7 @@ fn in_both(older: &str, newer: &str, parts: &str, is_meant: impl Fn(&Fact) -> bo
 
 #[test]
 fn kraft_ignores_unclean_elections_before_3_9() {
-    // Broker b2 falls behind, and then the leader, which is the only in-sync replica, crashes permanently.
+    // Broker b2 falls behind, which leaves the leader as the only in-sync replica. The leader then crashes permanently.
     let parts = format!(
         "[[topics]]\nname = \"orders\"\nassignment = [[1, 2]]\nconfig = {{ \"unclean.leader.election.enable\" = true }}\n\n{WRITER}\n\
          [[faults]]\nat = \"5s\"\ncrash = \"b2\"\nrestart-after = \"8s\"\n\n[[faults]]\nat = \"12s\"\ncrash = \"b1\"\n"

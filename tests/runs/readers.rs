@@ -1,6 +1,6 @@
 //! Tests that the `readers` chaos scenario detects a disabled protocol rule for every kind of consumer.
 //!
-//! Each run includes only one kind of consumer, which proves that this kind of consumer exposes the problem on its own.
+//! Each run includes only one kind of consumer, to prove that each kind exposes the problem on its own.
 
 use tribunal::check::Status;
 use tribunal::scenario::{Scenario, embedded};

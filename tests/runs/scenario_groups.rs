@@ -195,8 +195,8 @@ fn a_consumer_that_is_shut_down_closes_and_comes_back() {
     assert_eq!(outcome.summary.faults.first().map(|fault| fault.effect.asked), Some(2));
 }
 
-/// The recorded cause of processing a record is the poll that returned the record, and the cause of that poll is the fetch
-/// response. Neither cause depends on which event came immediately before.
+/// In the trace, the fetch response causes the poll, and the poll causes the processing of each record that it returned. Neither
+/// cause depends on which event came immediately before.
 #[test]
 fn a_record_is_processed_because_of_the_poll_that_has_it() {
     let outcome = run("[[consumers]]\nid = \"c1\"\ngroup = \"g1\"\ntopics = [\"orders\"]\n\
@@ -215,8 +215,8 @@ fn a_record_is_processed_because_of_the_poll_that_has_it() {
     assert!(processed > 100, "{processed} records");
 }
 
-/// Three consumers with zero processing time. Two belong to the classic group `g1`, and one belongs to `g2`, which uses the
-/// consumer protocol.
+/// Three consumers with zero processing time. Two consumers belong to the classic group `g1`, and the third belongs to `g2`, which
+/// uses the consumer protocol.
 const MEMBERS: &str = "[[consumers]]\nid = \"c\"\ncount = 2\ngroup = \"g1\"\ntopics = [\"orders\"]\n\
                        config = { \"auto.offset.reset\" = \"earliest\" }\n[[consumers]]\nid = \"d\"\ngroup = \"g2\"\n\
                        topics = [\"orders\"]\nconfig = { \"auto.offset.reset\" = \"earliest\", \"group.protocol\" = \"consumer\" }\n";

@@ -1,7 +1,7 @@
 //! Replays the transactional calls recorded on Apache Kafka (`tests/as-kafka/transactions`) as scenarios, and expects the same
 //! responses, records and offsets.
 //!
-//! Kafka's client makes each call as soon as its thread reaches it, whereas each simulated call has a scheduled time. A slow call
+//! Kafka's client makes its calls back to back, whereas each simulated call has a scheduled time. A slow call
 //! delays the producer's later calls, as it would in a single-threaded application.
 #![allow(clippy::expect_used, clippy::panic, reason = "a test may fail loudly")]
 

@@ -39,7 +39,8 @@ impl Bench {
         act(&mut Context::new(moment, &mut self.disk, &mut self.choices, &mut self.out))
     }
 
-    /// Runs `act`, but kills the process after the number of side effects given by `effects`, and discards the emitted events.
+    /// Runs `act`, kills the process partway through, and discards the emitted events. `effects` is the number of side effects to
+    /// allow.
     pub fn killed_turn<T>(&mut self, effects: u32, act: impl FnOnce(&mut Context<'_>) -> T) {
         self.out = Outbox { last_effect: Some(effects), ..Outbox::default() };
         self.turn(act);

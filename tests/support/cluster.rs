@@ -67,7 +67,7 @@ pub struct Cluster<M = Node> {
     pub now: Instant,
     pub settings: Settings,
     pub events: Vec<Event>,
-    /// The responses addressed to processes that the test stands in for, each with its time, sender and recipient.
+    /// The responses sent to processes that the test impersonates, each with its time, sender and recipient.
     pub answers: Vec<Answer>,
     /// The reasons why servers halted, collected only if the test expects halts.
     pub halts: Option<Vec<(ProcessId, String)>>,
@@ -178,15 +178,15 @@ impl<M: Member> Cluster<M> {
         self.step(process, Input::Started);
     }
 
-    /// Crashes a process. Its disk keeps everything that was written.
+    /// Crashes a process. The process's disk keeps everything that was written.
     pub fn crash(&mut self, process: ProcessId) {
         let Some(seat) = self.servers.get_mut(&process).filter(|seat| seat.is_up) else { return };
         (seat.is_up, seat.deaths) = (false, seat.deaths + 1);
         self.in_flight.retain(|letter| letter.to != process);
     }
 
-    /// Lets a server perform the number of side effects given by `effects`, and then suppresses all further side effects until the
-    /// server is restarted.
+    /// Limits a server's remaining side effects to `effects`. Any further side effects are suppressed until the server is
+    /// restarted.
     pub fn kill_after(&mut self, process: ProcessId, effects: u32) {
         self.servers.get_mut(&process).expect("it was started once").server.kill_after(Some(effects));
     }
@@ -242,7 +242,7 @@ impl<M: Member> Cluster<M> {
         self.ask_as(CLIENT, server, request.into())
     }
 
-    /// Sends a request on behalf of a process that the test stands in for.
+    /// Sends a request on behalf of a process that the test impersonates.
     pub fn ask_as(&mut self, from: ProcessId, server: ProcessId, request: Request) -> CorrelationId {
         self.next_correlation += 1;
         let correlation = CorrelationId(self.next_correlation);
@@ -394,7 +394,7 @@ impl<M: Member> Cluster<M> {
         }
     }
 
-    /// Returns the number of the connection from a client to a server. Every crash and every close starts a new connection.
+    /// Returns the number that identifies a client's connection to a server. The number changes after every crash or disconnect.
     fn connection(&self, client: ProcessId, server: ProcessId, purpose: Purpose) -> ConnectionNumber {
         let deaths = |process| self.servers.get(&process).map_or(0, |seat| seat.deaths);
         let closed = self.closed.get(&(client, server, purpose)).copied().unwrap_or(0);

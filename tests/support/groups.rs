@@ -31,7 +31,7 @@ pub struct GroupDesk {
     pub now: Instant,
     /// The events that the test has not consumed yet.
     pub facts: Vec<GroupFact>,
-    /// The classic group that replaced this group after the last member that used the consumer protocol left.
+    /// The classic group that replaced this group when its last consumer-protocol member left.
     pub downgraded: Option<ClassicHandover>,
     pub log: Vec<ConsumerRecord>,
     timers: BTreeMap<(Due, MemberId), Instant>,

@@ -1,4 +1,5 @@
-//! A metadata quorum without a controller on top. Each server simply collects the committed records with their offsets.
+//! A metadata quorum that runs Raft without the controller logic. Each server simply collects the committed records with their
+//! offsets.
 
 use bytes::Bytes;
 use tribunal::choice::{Choices, Luck};

@@ -14,7 +14,7 @@ use tribunal::sim::host::{RunOptions, Session};
 use tribunal::trace::{Recorder, Trace};
 use tribunal_tui::screen::{Model, Recording, ScreenMessage, ViewKind, frame, update};
 
-/// The allocator that the `tribunal` binary also uses.
+/// The benchmark uses the same allocator as the `tribunal` binary.
 #[cfg(unix)]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -11,7 +11,7 @@ use crate::time::{Duration, Instant};
 
 macro_rules! chaos_kinds {
     ($($kind:ident $word:literal)*) => {
-        /// The names of the kinds of random faults.
+        /// The name of each kind of random fault.
         pub(in crate::scenario) const CHAOS_KINDS: &[&str] = &[$($word),*];
 
         /// The kinds of random faults, in the same order as their names.

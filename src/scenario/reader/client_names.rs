@@ -1,8 +1,8 @@
 //! Collects the names, process IDs and consumer groups of a scenario's clients. One table can define several clients.
 //!
-//! Invariant: client numbers have no gaps. Producers are numbered first, followed by consumers, the admin client and services. A
-//! client with an explicit `number` is exempt from this order, so that a saved session preserves the order in which its clients
-//! started.
+//! Invariant: clients are numbered consecutively. Producers are numbered first, followed by consumers, the admin client and
+//! services. A client with an explicit `number` is exempt from this order, so that a saved session preserves the order in which its
+//! clients started.
 
 use std::collections::BTreeSet;
 
@@ -47,12 +47,12 @@ pub(in crate::scenario) struct ClientNames {
     pub producers: Vec<ProcessId>,
     pub consumers: Vec<ProcessId>,
     pub services: Vec<ProcessId>,
-    /// The clients of each table that uses `count` to define several clients, keyed by the table's ID.
+    /// Maps the ID of each table that sets `count` to the clients that the table defines.
     pub tables: Vec<(String, Vec<ProcessId>)>,
     /// The consumers of each group.
     pub groups: Vec<(String, Vec<ProcessId>)>,
-    /// Whether some clients are placeholders for external applications (see `live::outside`). A placeholder is a consumer that
-    /// reads nothing.
+    /// Whether some clients are placeholders for external applications (see `live::outside`). Each placeholder is a consumer that
+    /// reads no records.
     has_applications: bool,
 }
 
@@ -210,7 +210,7 @@ pub(in crate::scenario) fn group_of(table: &ReadTable<'_>, settings: &Settings<'
         let set = settings.of(Owner::Consumer, name).into_iter().rfind(|given| given.key == "group.id");
         group = set.map(|given| given.value).or(group);
     }
-    // A setting with an empty group name removes the consumer from its group.
+    // Overriding the group ID with an empty string removes the consumer from its group.
     Ok(group.filter(|group| !group.is_empty()))
 }
 

@@ -55,7 +55,8 @@ impl Clients<'_, '_> {
     fn producer(&mut self, table: &ReadTable<'_>, scope: &NamesInScope) -> Read<ProducerSpec> {
         let name = table.need("id").text()?.to_owned();
         let named = scope.process_named(&name).expect("the scope contains every client");
-        // The client's number is already known. The `number` key is read again only so that `ReadTable::close` sees it as used.
+        // The client's process ID is already known. The `number` key is read again only so that `ReadTable::close` treats it as
+        // used.
         let process = number_of(table)?.unwrap_or(named);
         let SortedSettings { own, within: of_load, kafkas } = SETTABLE.sort(self.settings.of(Owner::Producer, &name))?;
         let config = self.producer_config(Some(table), &format!("producer.{name}"), kafkas)?;
@@ -137,7 +138,7 @@ impl Clients<'_, '_> {
         config.enable_idempotence &= self.edition > 1;
         let item = table.and_then(|table| table.get("config"));
         let configured = configure(Owner::Producer, item.as_ref(), settings, |key, value| config.set(key, value), |_, _| Ok(()))?;
-        // If the delivery timeout is too low, Kafka raises it when it is the default and rejects it when it was set explicitly
+        // Kafka raises a default delivery timeout that is too low, but rejects an explicitly configured value that is too low
         // (`KafkaProducer.configureDeliveryTimeout`).
         let is_set = configured.has("delivery.timeout.ms");
         config.settle(is_set).map_err(|error| configured.refuse(table, &error))?;
@@ -229,8 +230,8 @@ fn record(table: &ReadTable<'_>, scope: &NamesInScope, topic: &str, named: Optio
     Ok((at, record))
 }
 
-/// The maximum send rate, in records per million seconds. A simulated process needs 5 µs to handle each input, so it cannot send
-/// faster.
+/// The maximum send rate, in records per million seconds. A simulated process needs 5 µs to handle each input, which limits how
+/// fast it can send.
 const RATE_MAX: u64 = 200_000 * 1_000_000;
 
 /// Parses a producer's `load` table and applies any `--set` overrides. Returns `None` if the table is absent and there are no
@@ -265,7 +266,7 @@ fn load(item: Option<&KeyItem<'_>>, settings: &[Given<'_>], scope: &NamesInScope
     if load.from >= load.until {
         return Err(wrong("a load's `until` must be later than its `from`"));
     }
-    // Tombstones require record keys. A tombstone deletes the value of a key, and a compacted topic rejects records without a key.
+    // Tombstones require record keys. A tombstone needs a key to delete, and a compacted topic rejects records without a key.
     if load.tombstones > 0 && load.keys == 0 {
         return Err(wrong("tombstones require keys, but `keys` is 0"));
     }

@@ -21,7 +21,7 @@ impl Cluster {
         (1..=self.voters).map(voter).collect()
     }
 
-    /// Returns the servers with the controller role, with the voters before the standbys.
+    /// Returns the servers that have the controller role, listing voters before standbys.
     #[must_use]
     pub fn controllers(&self) -> Vec<ProcessId> {
         let first = if self.is_combined { 1 } else { self.voters + 1 };
@@ -79,8 +79,8 @@ pub(in crate::scenario) fn cluster(
     // Voters in combined mode are brokers, so they use the brokers' racks.
     let alone = standbys + if is_combined { 0 } else { voters };
     let release = table.or("kafka", None, |item| Ok(Release::named(item.written())))?;
-    // Kafka differs: the simulator disables `auto.create.topics.enable` by default. All clients start at the same time as the admin
-    // client, so a fast client could otherwise trigger the creation of the scenario's topics with default settings.
+    // Kafka differs: the simulator disables `auto.create.topics.enable` by default. All clients start together with the admin
+    // client, so a fast client could otherwise auto-create the scenario's topics with default settings.
     let mut config = BrokerConfig { auto_create_topics: false, ..BrokerConfig::of(profile) };
     let mut topic_defaults = TopicConfig::of(profile);
     if let Some(release) = release {
@@ -167,7 +167,8 @@ pub(in crate::scenario) fn servers(
     Ok(servers)
 }
 
-/// Returns the behavior variants in effect. Settings override `[variants]`, which overrides the defaults of the Kafka release.
+/// Returns the behavior variants in effect. The `--set` options override `[variants]`, which overrides the defaults of the Kafka
+/// release.
 pub(in crate::scenario) fn variants(root: &ReadTable<'_>, release: Option<Release>, settings: &Settings<'_>) -> Read<Variants> {
     let mut variants = release.map_or_else(Variants::default, Release::variants);
     if let Some(item) = root.get("variants") {

@@ -45,7 +45,8 @@ impl Clients<'_, '_> {
     fn consumer(&mut self, table: &ReadTable<'_>, scope: &NamesInScope, member: &TableMember<'_>) -> Read<ConsumerSpec> {
         let name = member.name.clone();
         let named = scope.process_named(&name).expect("the scope contains every client");
-        // The client's number is already known. The `number` key is read again only so that `ReadTable::close` sees it as used.
+        // The client's process ID is already known. The `number` key is read again only so that `ReadTable::close` treats it as
+        // used.
         let process = number_of(table)?.unwrap_or(named);
         let mut settings = self.settings.of(Owner::Consumer, member.id);
         if member.crew.is_some() {
@@ -149,7 +150,7 @@ impl Clients<'_, '_> {
     }
 }
 
-/// One of the consumers that a table defines.
+/// A single consumer defined by a `[[consumers]]` table.
 struct TableMember<'n> {
     /// The ID of the table.
     id: &'n str,
@@ -165,7 +166,7 @@ struct Reads<'a> {
     assign: Vec<(String, PartitionIndex)>,
     topics: Vec<String>,
     pattern: Option<String>,
-    /// The `topics` or `pattern` entry, if present. A consumer that sets either entry must have a consumer group.
+    /// The `topics` or `pattern` entry, if present. A consumer that sets `topics` or `pattern` must belong to a consumer group.
     needs_group: Option<KeyItem<'a>>,
 }
 
@@ -254,8 +255,8 @@ const OF_THE_CLASSIC_PROTOCOL: [&str; 3] = ["partition.assignment.strategy", "he
 /// Rejects the configurations that the `KafkaConsumer` constructor rejects (see `ConsumerConfig.postProcessParsedConfig` and the
 /// validators in `ConsumerConfig`).
 ///
-/// A `--set` option can remove values that the file sets. Setting an ID to an empty string unsets it, and `group.protocol=consumer`
-/// removes the configuration keys of the classic protocol.
+/// A `--set` option can remove values that the file sets. An empty string clears an ID, and `group.protocol=consumer` removes the
+/// classic protocol's configuration keys.
 fn refuse_as_kafka(configured: &Configured<'_>, config: &ConsumerConfig, table: &ReadTable<'_>) -> Read<()> {
     let is_blank =
         |given: &&Given<'_>| given.key.starts_with("group.") && given.key.ends_with("id") && given.value.trim().is_empty();

@@ -25,7 +25,8 @@ const fn check_names() -> [&'static str; CLAIMS.len()] {
 
 impl Scenario {
     /// Returns the expected result of a run with `settings`. If `settings` is empty, the `[expect]` table applies. Otherwise, the
-    /// `[[rules]]` entry with the same settings in any order applies. Returns `None` if no entry matches.
+    /// result comes from the `[[rules]]` entry that has the same settings, regardless of their order. Returns `None` if no entry
+    /// matches.
     #[must_use]
     pub fn judged_by(&self, settings: &[(String, String)]) -> Option<&Expectation> {
         if settings.is_empty() {

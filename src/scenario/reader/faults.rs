@@ -19,7 +19,7 @@ use crate::scenario::reader::target::{AllowedTargets, side, side_text, target};
 use crate::scenario::reader::trigger::trigger;
 use crate::time::{Duration, Instant};
 
-/// The fault actions, each paired with the way in which it ends.
+/// Lists each fault action and how it ends.
 const ACTIONS: [(&str, Ending); 19] = [
     ("crash", Ending::Restart),
     ("power-off", Ending::Restart),
@@ -46,7 +46,7 @@ const ACTIONS: [(&str, Ending); 19] = [
 enum Ending {
     /// The action is instantaneous.
     None,
-    /// The action ends with the optional key `restart-after`.
+    /// The optional `restart-after` key ends the action.
     Restart,
     /// The action requires `resume-after` or `heal = "never"`.
     Resume,
@@ -102,8 +102,7 @@ fn read_fault(table: &ReadTable<'_>, scope: &NamesInScope, line: u32) -> Read<Fa
     };
     let from = match when {
         When::At(at) => at,
-        // The time of the triggering event is unknown, so assume that the event occurs at time zero when checking that the fault
-        // ends within the run.
+        // The time of the triggering event is unknown. Assume time zero when checking that the fault ends within the run.
         When::After(_, wait) => Instant::ZERO.plus(wait),
     };
     // A fault that sets `times` ends automatically after it has affected that many calls.
@@ -228,8 +227,8 @@ fn end(
     from: Instant,
     scope: &NamesInScope,
 ) -> Read<(Option<Duration>, String)> {
-    // First check whether the fault uses the wrong key to end, such as `heal-after` for a pause. That error is more helpful than
-    // reporting that the correct key is missing.
+    // First check whether the fault's end is specified with the wrong key, such as `heal-after` for a pause. That error is more
+    // helpful than reporting that the correct key is missing.
     for other in [Ending::Restart, Ending::Resume, Ending::Heal] {
         let key = other.key().expect("each of these endings has a key");
         if let Some(item) = table.get(key).filter(|_| other != ending) {

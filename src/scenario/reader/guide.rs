@@ -32,9 +32,8 @@ pub(in crate::scenario) const GUIDE: TableSpec = TableSpec {
 
 /// Returns the parsed `[[guide]]` entries, and a warning for each entry that was skipped.
 ///
-/// `is_changed` indicates that `--set` options override the scenario's text. In that case, an entry that no longer applies is
-/// skipped rather than rejected, because the run is still worth watching. For example, an entry may refer to a partition that no
-/// longer exists.
+/// `is_changed` indicates that `--set` options override the scenario's text. In that case, an invalid entry is skipped rather than
+/// rejected, because the run is still worth watching. For example, an entry may refer to a partition that no longer exists.
 pub(in crate::scenario) fn guide(
     root: &ReadTable<'_>,
     scope: &NamesInScope,

@@ -1,8 +1,8 @@
 //! Parses and formats pinned choices, such as `loss b2->b3 fetch-response #17 = drop`.
 //!
 //! The syntax is `KIND PROCESS[->PROCESS] [SUBJECT] [#N] = OUTCOME`. `N` is the zero-based occurrence of the choice and defaults
-//! to 0. `SUBJECT` is a message name if the choice concerns a message, and is otherwise a number. `OUTCOME` is a word, a time or a
-//! number, depending on `KIND`.
+//! to 0. `SUBJECT` is a message name for choices about messages, and a number for all other choices. `OUTCOME` is a word, a time or
+//! a number, depending on `KIND`.
 
 use crate::choice::{ChoiceKind, Pin, Subject};
 use crate::config::nearest;

@@ -87,8 +87,8 @@ impl ScenarioFile {
             _ => unreadable(&error),
         })?;
         let mut bytes = Vec::new();
-        // Reading one byte past the limit detects an oversized file. The rest is not read, because the path may be an endless
-        // device.
+        // Reading one byte past the limit detects an oversized file. The rest of the file is not read, because the path may refer
+        // to a device that produces data forever.
         file.take(BYTES_MAX + 1).read_to_end(&mut bytes).map_err(|error| unreadable(&error))?;
         if u64::try_from(bytes.len()).unwrap_or(u64::MAX) > BYTES_MAX {
             return Err(wrong(&too_large()));
@@ -142,7 +142,7 @@ pub(in crate::scenario) fn read_with(text: &str, file: &str, settings: &[(String
     read_parts(&normalized(text), file, settings, true)
 }
 
-/// Reparses an already validated text with the random settings that a run has chosen.
+/// Reparses a validated scenario with the settings that were randomly chosen for a run.
 pub(in crate::scenario) fn read_drawn(text: &str, file: &str, settings: &[(String, String)]) -> Read<Scenario> {
     read_parts(text, file, settings, false)
 }
@@ -196,8 +196,8 @@ fn from_command<'a>(key: &str, value: &str, text: &'a str) -> Given<'a> {
     }
 }
 
-/// Returns whether external clients can connect. A saved session with external clients can be recognized by its `[[clocks]]` entry
-/// for the admin client, which records the time on the clients' computer.
+/// Returns whether external clients can connect. A saved session with external clients is recognized by its `[[clocks]]` entry for
+/// the admin client. That entry stores the time on the clients' machine.
 fn has_applications(root: &ReadTable<'_>) -> bool {
     let has_own = ["producers", "consumers"].into_iter().any(|list| root.get(list).is_some());
     !has_own
@@ -290,7 +290,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_
         file: String::new(),
         settings: Vec::new(),
     };
-    // The guide is parsed last, so that errors that affect the run are reported before errors in the guide.
+    // The guide is parsed last, so that errors affecting the run are reported first.
     let (moments, left_out) = guide(root, &scope, !settings.is_empty())?;
     scenario.guide = moments;
     scenario.notes.extend(left_out);

@@ -37,7 +37,7 @@ pub(in crate::scenario) fn geography(root: &ReadTable<'_>, scope: &NamesInScope)
     }
     let Some(first) = tables.first() else { return Ok(geography) };
     refuse_racks(root)?;
-    // Parse the round-trip times after all region names are known, because a region may refer to a region that is defined later.
+    // Collect all region names before parsing the round-trip times, which may refer to regions defined later in the file.
     for table in &tables {
         distances(table, &mut geography)?;
         table.close();
@@ -73,7 +73,7 @@ pub(in crate::scenario) fn set_client_racks(consumers: &mut [ConsumerSpec], geog
     }
 }
 
-/// Parses the name of a region or a cluster. Such a name can appear wherever a fault names a process.
+/// Parses the name of a region or a cluster. A fault can use a region or cluster name in place of a process name.
 pub(in crate::scenario) fn place_name(item: &KeyItem<'_>, what: &str) -> Read<String> {
     let name = item.text()?;
     let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-');
@@ -197,7 +197,7 @@ fn distances(table: &ReadTable<'_>, geography: &mut Geography) -> Read<()> {
     Ok(())
 }
 
-/// Returns an error if a round-trip time entry names neither another region nor the other cluster.
+/// Returns an error unless a round-trip time refers to another region or to the other cluster.
 fn check_other(own: &str, entry: &TableEntry<'_>, geography: &Geography) -> Read<()> {
     let other = entry.item.key;
     let wrong = |message: String| -> ScenarioError { entry.item.source.mistake(&entry.key_span, message) };
@@ -241,7 +241,7 @@ fn require_distances(tables: &[ReadTable<'_>], geography: &Geography) -> Read<()
     Ok(())
 }
 
-/// Places every client that has no region in the first region. The admin client is excluded because it represents the operators,
+/// Assigns any client without a region to the first region. The admin client is excluded because it represents the operators,
 /// who can reach the surviving servers from anywhere.
 fn add_other_clients(geography: &mut Geography, scope: &NamesInScope) {
     let far_client = geography.line.as_ref().and_then(|line| line.far_client);

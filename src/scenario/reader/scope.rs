@@ -215,13 +215,13 @@ impl NamesInScope {
         if at < self.end { Ok(at) } else { Err(self.past_the_end(item, &format!("`{}` is {}", item.key, item.written()))) }
     }
 
-    /// Parses an end time, which must not be after the end of the run.
+    /// Parses an end time, which must fall within the run.
     pub(in crate::scenario) fn until(&self, item: &KeyItem<'_>) -> Read<Instant> {
         let at = Instant::ZERO.plus(item.time()?);
         if at <= self.end { Ok(at) } else { Err(self.past_the_end(item, &format!("`{}` is {}", item.key, item.written()))) }
     }
 
-    /// Parses the duration of a fault that starts at `from`. The fault must not end after the end of the run.
+    /// Parses the duration of a fault that starts at `from`. The fault must not outlast the run.
     pub(in crate::scenario) fn lasting(&self, item: &KeyItem<'_>, from: Instant) -> Read<Duration> {
         let span = item.time()?;
         let over = from.plus(span);

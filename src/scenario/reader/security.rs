@@ -19,7 +19,7 @@ use crate::security::{Acl, AclFilter, CLUSTER_NAME, Operation, ResourceKind, WIL
 
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const NAME_MAX: usize = 64;
-/// The maximum time between the start of a run and the start or end of a certificate's validity period. The limit is 100 years.
+/// Limits how far a certificate's start and expiry times can be from the start of the run. The limit is 100 years.
 const VALIDITY_MAX: i64 = 100 * Validity::USUAL_US;
 
 /// Parses `[[users]]`, and configures the servers to authorize requests.

@@ -1,10 +1,10 @@
 //! Swarm testing (`swarm = true` in `[chaos]`), in which each seed omits some kinds of random faults and some clients.
 //!
 //! If every kind of fault is enabled, the frequent faults mask the effects of the others. For example, if brokers crash constantly,
-//! no log grows long enough to lose much data, and if links are constantly down, no disk fails under load. Runs that omit some
-//! kinds of fault reach a wider range of states (Groce, Zhang, Eide, Chen and Regehr, "Swarm Testing", 2012).
+//! no log grows long enough to lose much data. If links are constantly down, no disk fails under load. Runs that omit some kinds of
+//! fault reach a wider range of states (Groce, Zhang, Eide, Chen and Regehr, "Swarm Testing", 2012).
 //!
-//! Invariant: an omitted client keeps its number, so the random choices of the other clients do not change.
+//! Invariant: an omitted client keeps its process ID, so the random choices of the other clients do not change.
 
 use crate::scenario::parts::fault_model::ChaosKind;
 use crate::scenario::parts::model::{ConsumerSpec, Scenario};

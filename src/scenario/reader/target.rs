@@ -21,9 +21,9 @@ const ROLES: &str = "the valid roles are leader(…), follower(…), followers(�
 /// The kinds of target that an action accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::scenario) enum AllowedTargets {
-    /// Exactly one process of any kind.
+    /// Accepts exactly one process of any kind.
     One,
-    /// Only servers, because clients have no disks.
+    /// Accepts only servers, because clients have no disks.
     Server,
     /// Servers and consumers. Producers are excluded because they have no controlled shutdown.
     Closable,

@@ -80,12 +80,12 @@ fn topic_config(
     settings: Vec<Given<'_>>,
     no_effect: &mut Vec<String>,
 ) -> Read<Vec<(String, String)>> {
-    // This configuration is used only for validation. Keys that the topic does not set use the brokers' defaults.
+    // This configuration is used only for validation. The broker defaults apply to any key that the topic does not set.
     let mut check = TopicConfig::of(Profile::Kafka);
     let mut config: Vec<(String, String)> = Vec::new();
     let set = |key: &str, value: &str| {
         check.set(key, value)?;
-        // A setting replaces the value in the file.
+        // A `--set` option overrides the value in the file.
         config.retain(|(other, _)| other != key);
         config.push((key.to_owned(), value.to_owned()));
         Ok(())

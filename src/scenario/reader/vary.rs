@@ -74,8 +74,8 @@ impl Scenario {
             }
         }
         let scenario = whole.or_else(|| read(&drawn))?;
-        // Do not add the random settings to the user's settings. The seed already reproduces the random settings, and the expected
-        // result is looked up by the user's settings only.
+        // Keep the randomly chosen settings separate from the user's settings. The seed already reproduces the random settings, and
+        // the expected result is looked up by the user's settings only.
         Some((Self { settings: self.settings.clone(), functions: self.functions, vary: Vec::new(), ..scenario }, drawn))
     }
 

@@ -3,33 +3,33 @@
 //! These limits determine which random faults can be injected and which disks can lose data without violating any of Kafka's
 //! guarantees.
 //!
-//! **Voters.** At most a minority of the voters is unavailable at any time. A voter is unavailable if it is down, paused or about
+//! **Voters.** Only a minority of the voters may be unavailable at any time. A voter is unavailable if it is down, paused or about
 //! to crash, or if its disk is failing or is unknown to the quorum. As an exception, a sole voter may be unavailable.
 //!
 //! **Partition replicas.** Kafka guarantees nothing if a replica loses data while it still counts as in sync. A broker that lost
-//! data in a crash therefore restarts only after the committed metadata shows that it is fenced and in no ISR. Until then, the
+//! data in a crash therefore restarts only after the committed metadata shows that it is fenced and not in any ISR. Until then, the
 //! broker's replicas may still count as in sync, or an in-flight AlterPartition request could add them to an ISR.
 //!
-//! If no other member of the ISR or ELR has a reliable disk, the broker restarts with all of its written data, and the report says
-//! that the disk was protected. The simulator also restores corrupted bytes, as well as pages that a failed sync left only in the
+//! If no other member of the ISR or ELR has a reliable disk, the broker restarts with all of its written data. The report then
+//! lists the disk as protected. The simulator also restores corrupted bytes, as well as pages that a failed sync left only in the
 //! page cache. A later power failure or read would otherwise lose that data. The last leader of a partition with an empty ISR is
-//! also protected. After an unclean shutdown, the controller removes a broker from the ELR regardless of its disk contents and
-//! falls back to that last leader (KIP-966).
+//! also protected. When a broker shuts down uncleanly, the controller removes it from the ELR regardless of its disk contents. The
+//! controller then falls back to the last leader (KIP-966).
 //!
-//! With `protect = "none"`, a partition with a single replica loses whatever its disk loses. Disk faults that can lose data affect
-//! at most `min.insync.replicas - 1` replicas of a partition at a time.
+//! With `protect = "none"`, a partition with a single replica loses whatever its disk loses. At most `min.insync.replicas - 1`
+//! replicas of a partition at a time may have a disk fault that can cause data loss.
 //!
 //! **Voter disks.** A voter may lose data that it never synced. However, Raft relies on synced data. A committed log entry may be
 //! stored on only a bare majority of the voters, so the whole quorum can lose the entry if one disk loses it. If a voter may have
 //! lost synced data, its disk is replaced. The new disk has a new directory ID, so the simulated operator replaces the voter
 //! (KIP-853). Without `voter-uuid`, voters never lose synced data.
 //!
-//! **Suspect disks.** Some random disk faults can lose data. A disk is *suspect* while such a fault is active, and remains suspect
-//! if the fault has affected a disk call. The next crash then applies the fault's worst-case loss. After a short read, a failed
-//! sync or a sync that falsely reported success, the crash loses the unsynced data. After corruption or a misdirected write, the
-//! crash loses the whole disk. If a fault has affected a disk call, the simulated operator triggers that crash when the fault ends.
-//! In the meantime, no other replica of the same partitions may shut down uncleanly, because the controller would treat that
-//! replica as lost too.
+//! **Suspect disks.** Some random disk faults can cause data loss. A disk is *suspect* while such a fault is active, and remains
+//! suspect if the fault has affected a disk call. The next crash then applies the fault's worst-case loss. After a short read, a
+//! failed sync or a sync that falsely reported success, the crash loses the unsynced data. After corruption or a misdirected write,
+//! the crash destroys all data on the disk. If a fault has affected a disk call, the simulated operator triggers that crash when
+//! the fault ends. In the meantime, no other replica of the same partitions may shut down uncleanly, because the controller would
+//! treat that replica as lost too.
 //!
 //! **Consumers.** Any number of consumers may crash, pause or close.
 //!
@@ -46,7 +46,7 @@ use crate::sim::roles::Roles;
 use crate::sim::setup::Setup;
 use crate::time::Instant;
 
-/// Whether a broker that lost data in a crash may restart.
+/// Whether a broker may restart after losing data in a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Restart {
     Now,
@@ -198,8 +198,8 @@ impl Bounds<'_> {
         })
     }
 
-    /// Returns the brokers that may have lost data. Such a broker has a failing disk, is down after losing data, or has restarted
-    /// with data loss and not yet registered.
+    /// Returns the brokers that may have lost data. A broker is included if its disk is failing, if it is down after losing data,
+    /// or if it has restarted after data loss but has not yet registered.
     fn distrusted(&self) -> BrokerSet {
         self.brokers_where(|slot| {
             let is_bad = slot.suspected_loss.is_some() || slot.disk_fault.is_some_and(RandomDiskFault::may_lose);
@@ -254,8 +254,8 @@ impl Bounds<'_> {
         match fault {
             DiskFault::WriteFailed | DiskFault::ReadFailed | DiskFault::Full | DiskFault::Stalled => CrashKind::Process,
             DiskFault::SyncFailed => CrashKind::Power,
-            // The voter may have lost synced log entries. Replace its disk, because the quorum relies on those entries as long as
-            // the voter keeps its directory ID.
+            // The voter may have lost synced log entries. Replace the voter's disk, because the quorum relies on those entries as
+            // long as the directory ID stays the same.
             DiskFault::SyncLied | DiskFault::ShortRead if is_voter => CrashKind::DiskReplaced,
             DiskFault::SyncLied | DiskFault::ShortRead => CrashKind::Power,
             DiskFault::BitRot | DiskFault::MisdirectedWrite => CrashKind::DiskReplaced,

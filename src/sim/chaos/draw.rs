@@ -154,7 +154,7 @@ impl Draw<'_> {
         let mask = Odds::Range { low: 0, high: u64::MAX, quiet: 0 };
         let subject = Subject::of(self.bounds.id(victim)).about(kind as u64);
         let drawn = self.choices.choose(ChoiceKind::FaultTarget, subject, mask);
-        // The two lowest bits of the random value decide whether to select all peers, which happens three times out of four.
+        // The two lowest bits of the random value select all peers with a probability of 3/4.
         // Otherwise, each remaining bit decides whether to select one peer, and at least one peer is always selected.
         let has_all = drawn % 4 != 3;
         let chosen = |number: &usize| has_all || (drawn >> (2 + *number % 62)) & 1 == 1;

@@ -1,11 +1,11 @@
 //! Random fault injection, limited to the failures that Kafka is designed to survive.
 //!
-//! A random crash happens either immediately or while the target process is handling its next input. The data that a disk loses is
-//! chosen when the process restarts. No random fault outlasts the `[chaos]` period, except that a controlled shutdown takes as long
-//! as it needs.
+//! A random crash happens either immediately or while the target process is handling its next input. The simulator decides which
+//! data a disk has lost when the process restarts. No random fault outlasts the `[chaos]` period, except that a controlled shutdown
+//! takes as long as it needs.
 //!
-//! Invariant: the time, kind, target and duration of a random fault are all determined by named random choices, so every random
-//! fault can be rewritten as a scripted fault.
+//! Invariant: the time, kind, target and duration of a random fault are all determined by named random choices. Every random fault
+//! can therefore be rewritten as a scripted fault.
 //!
 //! The submodules only read the simulation state, and this file applies their decisions.
 //!
@@ -34,22 +34,22 @@ use crate::protocol::{AddRaftVoterRequest, RemoveRaftVoterRequest, Request};
 use crate::scenario::{Chaos, ChaosKind};
 use crate::time::{Duration, Instant, Trail};
 
-/// The time for which the admin client retries a command that has not succeeded.
+/// How long the admin client keeps retrying a command.
 const ADMIN_PATIENCE: Duration = Duration::from_secs(60);
-/// The interval between checks of whether a crashed process may restart.
+/// How often the simulator checks whether a crashed process may restart.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// The maximum number of effects, such as sending a message, that a process performs before a random crash takes place.
 const CRASH_POINTS: u64 = 6;
 /// The state of random fault injection. The state of each disk is stored separately, in the process's `Slot`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RandomFaults {
-    /// The voters that admin commands are removing. Each voter is paired with the time at which the admin client stops retrying the
-    /// removal.
+    /// The voters that are being removed by admin commands. Each voter is paired with the time at which the admin client stops
+    /// retrying the removal.
     removed_voters: Vec<(VoterKey, Instant)>,
 }
 
 impl RandomFaults {
-    /// Records a command that was sent to the admin client.
+    /// Tracks a command that was sent to the admin client.
     fn note_order(&mut self, command: &Command, now: Instant) {
         if let Command::Ask(Request::RemoveRaftVoter(request)) = command {
             self.removed_voters.retain(|(_, until)| *until > now);
@@ -58,7 +58,7 @@ impl RandomFaults {
     }
 }
 
-/// Chooses how many effects, such as sending a message, a process performs for its next input before it crashes. A result of 0
+/// Chooses how many effects (such as message sends) a process performs for its next input before crashing. A result of 0
 /// means that the process crashes immediately.
 pub(super) fn draw_crash_point(choices: &mut Choices, victim: ProcessId) -> u32 {
     let subject = Subject::of(victim);
@@ -120,8 +120,8 @@ impl World {
         self.bounds().may_strike(kind, self.index_of(process))
     }
 
-    /// Returns whether the target of a random fault may restart now. If the target has the last reliable replica of a partition,
-    /// its disk's data loss is undone.
+    /// Returns whether the target of a random fault may restart now. If the target holds the last reliable replica of a partition,
+    /// the lost data is restored to its disk.
     pub(super) fn may_restart(&mut self, fault: FaultIndex, victim: Option<Instance>) -> bool {
         let Some(victim) = victim else { return true };
         let slot = &self.slots[victim.index];
@@ -146,7 +146,7 @@ impl World {
         }
     }
 
-    /// Records that a server's disk may have lost data, because a fault has affected a disk call.
+    /// Notes that a server's disk may have lost data, because a fault has affected a disk call.
     pub(super) fn suspect_disk(&mut self, index: ProcessIndex, fault: FaultIndex, struck: DiskFault) {
         let loss = self.bounds().worst_loss(index, struck);
         if !is_random(fault) || loss == CrashKind::Process {

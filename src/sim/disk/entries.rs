@@ -85,7 +85,7 @@ impl Entries {
         }
     }
 
-    /// Undoes an operation and returns the length of the file that was removed or renamed back.
+    /// Undoes an operation, and returns the length of the file that is removed or regains its old name as a result.
     pub(super) fn undo(&mut self, operation: Operation) -> u64 {
         match operation {
             Operation::Created(name) => self.take(name).map_or(0, |file| file.length()),

@@ -1,4 +1,4 @@
-//! The rules that make disk calls fail, and the record of the affected calls.
+//! Defines the rules that make disk calls fail, and tracks the affected calls.
 //!
 //! A rule applies to every matching call until its `left` counter reaches zero or the rule is removed. Some faults need random
 //! values, such as the length of a partial write, the bit to flip or the destination of a misdirected write. Those values are

@@ -1,9 +1,9 @@
 //! A file on a simulated disk. The file is stored as a list of appended chunks, along with the length of its durable prefix.
 //!
-//! After a failed sync, the page cache may mark pages as clean even though they never reached the device (`falsely_clean`). Reads
-//! still return those pages, but a power failure loses them even if a later sync succeeded.
+//! After a failed sync, the page cache may mark pages as clean even though they never reached the device (`falsely_clean`). Those
+//! pages can still be read, but they are lost in a power failure even if a later sync succeeded.
 //!
-//! Invariant: `synced` never exceeds the file length, no range in `falsely_clean` extends beyond `synced`, and the chunks are
+//! Invariant: `synced` never exceeds the file length, and no range in `falsely_clean` extends beyond `synced`. The chunks are
 //! contiguous from position 0. Chunks are grouped into shared 64 KB blocks, so cloning, truncating and reading do not copy the
 //! payload.
 //!
@@ -26,7 +26,7 @@ pub(super) struct DiskFile {
     synced: u64,
     /// The byte ranges that a failed sync marked as clean, in ascending order.
     falsely_clean: Vec<Range<u64>>,
-    /// The original contents of the ranges that faults have changed or dropped since the last power failure, oldest first.
+    /// The original contents of each range that a fault has changed or dropped since the last power failure, oldest first.
     overwritten: Vec<(u64, Bytes)>,
     /// The time of the last write, according to the server's wall clock.
     pub(super) modified: Timestamp,
@@ -128,12 +128,12 @@ impl DiskFile {
         }
     }
 
-    /// Writes the dirty pages to the device. Pages that an earlier failed sync marked as clean are not written.
+    /// Writes the dirty pages to the device. A page is skipped if an earlier failed sync marked it as clean.
     pub(super) fn sync(&mut self) {
         self.synced = self.length;
     }
 
-    /// Simulates a failed sync, in which the page cache either drops the unsynced pages or keeps them and marks them as clean.
+    /// Simulates a failed sync, after which the page cache either drops the unsynced pages or marks them as clean.
     ///
     /// Btrfs drops the pages, whereas ext4 and XFS keep them. See Rebello et al., "Can Applications Recover from fsync Failures?"
     /// (2020).
@@ -149,7 +149,7 @@ impl DiskFile {
         }
     }
 
-    /// Returns the byte ranges that a power failure could lose, in ascending order.
+    /// Returns the byte ranges that could be lost in a power failure, in ascending order.
     pub(super) fn not_durable(&self) -> Vec<Range<u64>> {
         let tail = (self.synced < self.length).then_some(self.synced..self.length);
         self.falsely_clean.iter().cloned().chain(tail).collect()
@@ -159,7 +159,7 @@ impl DiskFile {
         self.synced == self.length && self.falsely_clean.is_empty()
     }
 
-    /// Makes any corruption caused by faults permanent.
+    /// Makes any injected corruption permanent.
     pub(super) fn accept_faults(&mut self) {
         self.overwritten.clear();
     }

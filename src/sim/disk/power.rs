@@ -22,9 +22,9 @@ pub trait PowerLuck {
     fn folder_survives(&mut self, folder: Folder) -> bool;
     /// Returns whether the next unsynced operation on a directory entry survives. `file` is the affected entry.
     fn entry_survives(&mut self, file: FilePath) -> bool;
-    /// Returns the number of unsynced bytes at the end of a file that survive. The result is at most `unsynced`.
+    /// Returns how many of a file's unsynced bytes survive. The result is at most `unsynced`.
     fn bytes_kept(&mut self, file: FilePath, unsynced: u64) -> u64;
-    /// Chooses a sector to lose from the unsynced data that would otherwise survive, which simulates a torn write. `sectors` is the
+    /// Simulates a torn write by choosing one sector of the surviving unsynced data to discard. `sectors` is the
     /// number of candidate sectors. Returns `None` if no sector is lost.
     fn torn_sector(&mut self, file: FilePath, sectors: u64) -> Option<u64>;
 }

@@ -11,8 +11,8 @@ use crate::event::DiskFault;
 use crate::files::FilePath;
 
 impl SimDisk {
-    /// Restores all successfully written data and makes it durable. Data lost in a power failure or in a write that returned an
-    /// error is not restored.
+    /// Restores all successfully written data and makes it durable. Data is not restored if it was lost in a power failure or if
+    /// its write returned an error.
     pub fn make_whole(&mut self) {
         self.unsynced.clear();
         for entries in self.folders.values_mut() {
@@ -77,7 +77,7 @@ impl SimDisk {
         self.faults.note(victim, strike, Some(at));
     }
 
-    /// Performs a read that is affected by a fault. A bit flipped by bit rot stays flipped for later reads.
+    /// Performs a read that is affected by a fault. Bit rot is persistent, so later reads see the same flipped bit.
     pub(super) fn read_struck(&mut self, file: FilePath, at: u64, count: u64, strike: Strike) -> Result<Bytes, StorageError> {
         let short = StorageError::ShortRead { file: file.to_string(), at, wanted: count };
         if strike.fault != DiskFault::BitRot {

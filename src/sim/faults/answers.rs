@@ -62,7 +62,7 @@ struct CallHarm {
 struct CallInParts {
     /// The Kafka API key that the client called.
     api: u8,
-    /// Whether the call's first request has arrived, at which point the call's outcome is decided.
+    /// Whether the call's outcome has been decided, which happens when its first request arrives.
     is_decided: bool,
     /// Whether the next simulated response on the connection is treated as the response to the whole API call.
     is_ending: bool,
@@ -126,7 +126,7 @@ impl AnswerFaults {
         }
     }
 
-    /// Records that the response to a multi-request call is ready. Returns whether a fault may affect the response.
+    /// Marks the response to a multi-request call as ready. Returns whether a fault may affect the response.
     pub(in crate::sim) fn end_call(&mut self, connection: ConnectionNumber) -> bool {
         let is_struck = self.struck.get_mut(&connection).is_some_and(|harm| {
             // The rejection has already been applied.
@@ -183,8 +183,8 @@ impl AnswerFaults {
 }
 
 impl World {
-    /// Returns whether a response fault rejects a request that the server has just read. If so, the error response has been sent
-    /// and the state machine must not receive the request.
+    /// Returns whether a response fault rejects a request that the server has just read. A rejected request has already received
+    /// its error response and must not reach the state machine.
     pub(in crate::sim) fn refuses(&mut self, server: ProcessIndex, request: &Request, reply_to: ReplyTo, delivered: Step) -> bool {
         let ReplyTo { client, connection, purpose, correlation, origin } = reply_to;
         // Response faults apply only to client requests that expect a response. Traffic between brokers is covered by link faults.

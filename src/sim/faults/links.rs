@@ -29,7 +29,7 @@ pub(in crate::sim) struct LinkFault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::sim) enum LinkEffect {
     Cut,
-    /// Loses messages with the given probability, in parts per million.
+    /// Drops messages with the given probability, in parts per million.
     Loss(u32),
     /// Delays each message by the first duration, plus random jitter of up to the second duration.
     Delay(Duration, Duration),

@@ -45,7 +45,7 @@ pub(super) enum FaultTask {
     ContinueRolling(FaultIndex),
     /// Generates the next random fault.
     Draw,
-    /// Retransmits a message that a link has lost.
+    /// Retransmits a message that was lost on a link.
     Retransmit(ConnectionNumber, Way),
     /// Retries establishing a connection.
     Connect(ConnectionNumber),
@@ -126,7 +126,7 @@ impl Faults {
         }
     }
 
-    /// Returns whether an active fault is keeping this incarnation down and will restart the process later.
+    /// Returns whether this incarnation is down because of an active fault that will restart the process later.
     fn holds_down(&self, instance: Instance) -> bool {
         let keeps_down = |action: &FaultAction| matches!(action, FaultAction::Crash { .. } | FaultAction::ShutDown { .. });
         self.iter().any(|(record, _)| !record.is_over && keeps_down(&record.spec.action) && record.victims.contains(&instance))

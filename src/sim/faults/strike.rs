@@ -32,7 +32,7 @@ impl World {
         fault
     }
 
-    /// Schedules the faults that this event triggers.
+    /// Schedules the faults triggered by this event.
     pub(in crate::sim) fn trigger_faults(&mut self, index: ProcessIndex, at: Instant, fact: &Fact) {
         for due in self.faults.triggers.observe(index, self.slots[index].id, at, fact, &self.roles) {
             // The process that emitted the triggering event has already run at this instant, so the fault fires at least 1 µs
@@ -144,7 +144,7 @@ impl World {
         let keeps_victims_down = matches!(spec.action, FaultAction::Crash { .. } | FaultAction::Disk { .. });
         if keeps_victims_down && is_random(fault) {
             self.retire_disks(fault, &victims);
-            // Keep the server down while the committed metadata still lists the replicas that it lost as in sync (see
+            // Keep the server down while its lost replicas are still in sync according to the committed metadata (see
             // `chaos::bounds`).
             if !self.may_restart(fault, victims.first().copied()) {
                 return self.schedule_fault(self.now.plus(RETRY_INTERVAL), FaultTask::Heal(fault));
@@ -246,8 +246,7 @@ impl World {
         slot.clock_fault = fault;
         let offset_us = slot.clock.offset_us(self.now);
         self.emit(self.id(index), trail, WorldFact::ClockSet { offset_us, drift_ppm });
-        // Deadlines use the process's local clock, so changing the drift changes the global simulated time at which the deadlines
-        // fire.
+        // Deadlines use the process's local clock, so a change in drift moves them in global simulated time.
         self.set_deadline_timer(index, self.now);
     }
 

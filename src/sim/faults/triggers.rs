@@ -19,7 +19,7 @@ pub(super) struct WaitingFault {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Triggers {
     waiting: Vec<WaitingFault>,
-    /// The per-process counts of the actions that triggers can wait for.
+    /// Counts, for each process, the actions that can trigger a fault.
     actions: Vec<ActionCounter>,
     records: RecordCounter,
 }
@@ -29,7 +29,7 @@ impl Triggers {
         self.waiting.push(WaitingFault { fault, trigger, delay });
     }
 
-    /// Updates the counters for an event and returns the faults that the event triggers.
+    /// Updates the counters for an event and returns the faults triggered by that event.
     pub(super) fn observe(
         &mut self,
         index: ProcessIndex,

@@ -1,10 +1,10 @@
-//! Hosts, which drive the simulation loop.
+//! The hosts that drive the simulation loop.
 //!
 //! A host steps the state machines of a simulation but makes no decisions, so all three hosts produce the same trace.
 //!
 //! * `plain` is a simple loop.
-//! * `inline` runs the same loop in a madsim task. madsim intercepts the system clock and random number generator, so a state
-//!   machine that uses either of them produces a different trace hash than it does on the `plain` host.
+//! * `inline` runs the same loop in a madsim task. madsim intercepts the system clock and random number generator. If a state
+//!   machine uses either of them, the trace hash differs from the hash on the `plain` host.
 //! * `nodes` runs each process as a madsim node whose task owns the state machine. A crash kills the node.
 //!
 //! The `inline` and `nodes` hosts require `--cfg madsim` and the `madsim` feature. In other builds, [`HostKind::available`] returns
@@ -49,7 +49,7 @@ pub struct RunOptions {
     pub host: HostKind,
     /// The seed for the simulation's random choices.
     pub seed: u64,
-    /// Choices to pin in addition to the scenario's pinned choices.
+    /// The random choices to pin, in addition to those that the scenario pins.
     pub pins: Vec<Pin>,
     /// The seed for madsim's scheduler. The trace must not depend on this seed.
     pub madsim_seed: u64,
@@ -74,7 +74,7 @@ pub struct RunSummary {
     pub faults: Vec<FaultEffect>,
     /// The pinned choices that never came up during the run.
     pub unmet_pins: Vec<Pin>,
-    /// The message of the state machine assertion that ended the run, if any.
+    /// The panic message, if a failed state machine assertion ended the run.
     pub failed_assertion: Option<String>,
 }
 

@@ -61,7 +61,7 @@ impl Session {
         &self.world
     }
 
-    /// Returns mutable access to the simulation, for example to inject a fault.
+    /// Returns a mutable reference to the simulation, for example to inject a fault.
     pub fn world_mut(&mut self) -> &mut World {
         &mut self.world
     }

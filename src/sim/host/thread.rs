@@ -30,8 +30,8 @@ impl EventSender {
         }
     }
 
-    /// Sends the buffered events. A send error is ignored, because it means that the observer panicked and the calling thread
-    /// reports that panic.
+    /// Sends the buffered events. Sending fails only if the observer has panicked. The calling thread reports that panic, so ignore
+    /// the error.
     pub(super) fn flush(&mut self) {
         let batch = std::mem::replace(&mut self.batch, Vec::with_capacity(BATCH + 64));
         self.channel.send(batch).ok();

@@ -30,7 +30,7 @@ const ORDER: [&str; 15] = [
 /// The top-level keys that are printed first.
 const GENERAL: [&str; 2] = ["name", "story"];
 
-/// The keys that identify a table and are printed first within it.
+/// The keys that identify a table, which are printed before its other keys.
 const FIRST: [&str; 6] = ["name", "id", "at", "after", "topic", "group"];
 
 /// The maximum line length for inline tables. Longer tables are printed as sections.
@@ -120,8 +120,8 @@ impl Draft {
         let place = |key: &str| ORDER.iter().position(|known| *known == key);
         let mut sections: Vec<_> = self.0.iter().filter(|(_, value)| is_section(value)).collect();
         sections.sort_by_key(|(key, _)| place(key));
-        // Inline tables are easier to read. They must come first, because TOML assigns every key after a section header to that
-        // section.
+        // Prefer inline tables for readability. Print them first, because TOML assigns every key after a section
+        // header to that section.
         let (short, long): (Vec<_>, Vec<_>) = sections.into_iter().partition(|(key, value)| inline(key, value).is_some());
         text.extend(short.iter().filter_map(|(key, value)| inline(key, value)));
         for (key, section) in long {

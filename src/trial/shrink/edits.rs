@@ -1,5 +1,5 @@
-//! The edits that shrinking tries. Each function returns candidate scenarios that contain one change, and the search runs the
-//! candidates to see which ones still fail.
+//! The edits that shrinking tries. Each function returns candidate scenarios with one change each. The search runs the candidates
+//! to see which ones still fail.
 
 use toml::{Table, Value};
 
@@ -7,7 +7,7 @@ use super::draft::Draft;
 use crate::scenario::{read_time, time_text};
 use crate::time::Duration;
 
-/// The scenario's lists from which shrinking can remove elements. The lists whose elements cause the most events come first.
+/// The lists in a scenario that the shrinker can shorten. The lists whose elements cause the most events come first.
 pub(super) const LISTS: [&str; 10] =
     ["faults", "admin", "consumers", "producers", "topics", "servers", "clocks", "vary", "choices", "network"];
 
@@ -60,8 +60,8 @@ fn name_of(table: &Value) -> Option<String> {
     table.get("name").or_else(|| table.get("id")).and_then(Value::as_str).map(str::to_owned)
 }
 
-/// Removes everything that depends on `name`, such as a topic's producers or any fault that has no other target. A region that
-/// lists a removed client is kept, and only the client's name is removed from it.
+/// Removes everything that depends on `name`, such as a topic's producers or any fault that has no other target. If a region lists
+/// the removed client, the region is kept and only the client's name is deleted.
 fn remove_users(draft: &mut Draft, name: &str) {
     let regions = draft.0.get_mut("regions").and_then(Value::as_array_mut).into_iter().flatten();
     for machines in regions.filter_map(|region| region.get_mut("machines")?.as_array_mut()) {
@@ -271,7 +271,7 @@ fn shift(table: &mut Table, by: Duration) {
     shift_after(table, Duration::ZERO, by);
 }
 
-/// Subtracts `by` from every scheduled time after `from`. No time is moved to before `from`.
+/// Subtracts `by` from every scheduled time after `from`. The adjusted times are never earlier than `from`.
 fn shift_after(table: &mut Table, from: Duration, by: Duration) {
     for (key, value) in table.iter_mut() {
         match value {

@@ -38,13 +38,13 @@ use crate::time::Duration;
 /// The maximum number of passes over all edits. One successful edit can make another edit possible.
 const ROUNDS: usize = 5;
 /// The maximum number of pinned choices in the shrunk scenario. If the failure needs more pinned choices, the scenario stays random
-/// and keeps its seed, because a long list of choices would not help anyone understand the failure.
+/// and keeps its seed. A long list of choices would not make the failure easier to understand.
 const PINS_MAX: usize = 8;
 /// The number of alternative seeds to try for each edit. A fault that is needed with one seed may be unnecessary with another seed.
 const OTHER_SEEDS: usize = 12;
 /// The total number of events that the search may simulate. Simulating this many events takes about 30 seconds on two fast cores.
 const BUDGET: u64 = 40_000_000;
-/// The maximum number of simulator inputs that a run may process for each event in its event limit. A run that processes more
+/// A run may process at most this many simulator inputs per allowed event. A run that processes more
 /// inputs is mostly idle and is abandoned.
 const TURNS_PER_EVENT: u64 = 50;
 
@@ -289,7 +289,7 @@ impl Search<'_> {
         }
     }
 
-    /// Tries the edits that are worthwhile only if they reduce the number of events.
+    /// Tries the edits whose only purpose is to reduce the number of events.
     fn shorten(&mut self) {
         self.may_grow = false;
         while !self.is_stopped && self.keep_first(&edits::earlier(&self.best)) {}
@@ -344,8 +344,8 @@ impl Search<'_> {
         let limit = if self.may_grow { self.events.saturating_add(twentieth) } else { self.events - twentieth };
         let (goal, test, witness, best) = (self.goal, self.test, &self.witness, &self.best);
         let is_first = self.events == u64::MAX;
-        // Runs one candidate scenario. Returns its event count if it reproduces the failure, along with the number of events that
-        // were simulated.
+        // Runs one candidate scenario. Returns the candidate's event count if the failure is reproduced. Also returns the number of
+        // events that were simulated.
         let one = |index: u64| {
             let draft = usize::try_from(index).ok().and_then(|index| changed.get(index)).filter(|draft| is_first || *draft != best);
             let Some(scenario) = draft.and_then(Draft::read) else { return (None, 0) };
@@ -363,8 +363,8 @@ impl Search<'_> {
             results.insert(index, (events, cost));
             if events.is_some() || spent > BUDGET { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
-        // Ignore the candidates after the first one that reproduced the failure. The number of those candidates that had already
-        // started depends on the machine, and the result must be deterministic.
+        // Ignore the candidates after the first one that reproduced the failure. The result must be deterministic, but the number
+        // of later candidates that have already started depends on the machine.
         let mut found = None;
         for (index, (events, cost)) in results {
             self.runs += u64::from(cost > 0);

@@ -13,7 +13,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-/// The APIs that Tribunal serves, plus the APIs for which clients need some response in order to continue.
+/// The APIs that Tribunal serves, plus those that must return some response before clients can continue.
 const SERVED: &[&str] = &[
     "Produce",
     "Fetch",

@@ -1,8 +1,8 @@
-//! Checks that decoding and re-encoding message bodies reproduces the original bytes. The bodies were recorded between open-source
-//! clients and Apache Kafka 4.3.0.
+//! Checks that decoding and re-encoding message bodies reproduces the original bytes. The bodies were captured from traffic between
+//! open-source clients and Apache Kafka 4.3.0.
 //!
-//! Each line of `frames.txt` contains an API key, 1 for a request or 0 for a response, a version, and the body in hexadecimal. Set
-//! `WIRE_FRAMES` to the path of a larger file to test more frames.
+//! Each line of `frames.txt` contains an API key, a direction (1 for a request, 0 for a response), a version, and the body in
+//! hexadecimal. Set `WIRE_FRAMES` to the path of a larger file to test more frames.
 
 #![allow(clippy::disallowed_methods, reason = "an environment variable can specify a larger file of frames")]
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]

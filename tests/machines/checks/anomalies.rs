@@ -75,7 +75,7 @@ fn drop_the_latest_of_a_key(cluster: &mut Cluster) {
     cluster.drop_records(cluster.leader, &[(cluster.high_watermark - 1, CleaningReason::Superseded)]);
 }
 
-/// Consumer c1 reads a record, and a tombstone for that record's key is written and then removed before c1 polls again.
+/// Consumer c1 reads a record. Before c1 polls again, a tombstone for the same key is written and then removed.
 fn come_by_after_the_tombstone(cluster: &mut Cluster) {
     for _ in 0..64 {
         cluster.poll();
@@ -330,7 +330,7 @@ fn process_twice(cluster: &mut Cluster) {
     cluster.process(&cluster.committed_from(cluster.high_watermark - 1));
 }
 
-/// A replica outside the ISR restarts without records that it had synced.
+/// A replica outside the ISR is missing synced records after a restart.
 fn forget_what_was_synced(cluster: &mut Cluster) {
     cluster.produce(2, Acks::All);
     let (one, _) = others(cluster);

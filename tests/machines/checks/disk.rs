@@ -1,4 +1,4 @@
-//! Tests which cases of deleted logs and disk data loss count as violations.
+//! Tests when a deleted log or data loss on a disk counts as a violation.
 
 use super::testing::{Cluster, NOTHING, ORDERS, b, k, named, segment};
 use tribunal::check::{Promises, Status};

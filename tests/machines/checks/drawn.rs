@@ -1,5 +1,5 @@
-//! Tests the checks on randomly generated event histories. A valid history must pass every check, and an injected anomaly must be
-//! detected by the right check regardless of the preceding events.
+//! Tests the checks on randomly generated event histories. A valid history must pass every check. An injected anomaly must be
+//! detected by the right check, regardless of the preceding events.
 
 use proptest::prelude::{Just, Strategy, prop_assert, prop_assert_eq, prop_oneof, proptest};
 use proptest::sample::select;

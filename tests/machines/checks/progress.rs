@@ -1,4 +1,5 @@
-//! Tests that the checks detect a leader that counts a fetch from an earlier epoch, and a consumer that stops making progress.
+//! Tests that the checks detect two bugs: a leader counting a fetch from an earlier epoch, and a consumer no longer making
+//! progress.
 
 use super::testing::{CONSUMER, Cluster, ORDERS, b, named, set};
 use tribunal::check::{Promises, Status};

@@ -47,8 +47,8 @@ fn quorum_state() -> FilePath {
     FilePath::root(FileName::QuorumState)
 }
 
-/// Reproduces museum exhibit K5. Records that k1 and k2 committed are lost when k1 restarts with an empty disk and votes for k3,
-/// which lacks those records.
+/// Reproduces museum exhibit K5. Controllers k1 and k2 commit some records that k3 lacks. The records are lost when k1 restarts
+/// with an empty disk and votes for k3.
 fn wipe_a_voter_and_elect_who_has_it_not() -> Cluster {
     let mut cluster = Cluster::new();
     let epoch = LeaderEpoch(1);

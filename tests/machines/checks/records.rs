@@ -232,7 +232,7 @@ fn a_leader_may_count_on_a_copy_whose_loss_only_the_controller_knows_of() {
 }
 
 /// Regression test for seed 0x1d3 of chaos/compaction. A leader is paused before it learns that its follower has replicated a
-/// record. By the time the old leader resumes, a new leader has taken over and retention has deleted the record from that follower.
+/// record. Before the old leader resumes, a new leader takes over and retention deletes the record from that follower.
 #[test]
 fn a_leader_may_count_on_a_copy_that_was_committed_and_is_below_the_log_start_by_now() {
     let mut cluster = weather();
@@ -280,8 +280,8 @@ fn an_answer_for_records_that_were_cleaned_counts_the_copies_that_had_them() {
     assert!(alone.violated().contains(&"ack-on-min-isr"));
 }
 
-/// Regression test from a chaos run with min.insync.replicas=1. Broker b3 was the leader in epoch 1 and never learned that b2 was
-/// the leader in epoch 2, while the controller moved on to epoch 3.
+/// Regression test from a chaos run with min.insync.replicas=1. Broker b3 was the leader in epoch 1 and never learned that b2 took
+/// over in epoch 2. Meanwhile, the controller moved on to epoch 3.
 #[test]
 fn who_leads_an_epoch_long_past_is_not_who_leads_by_now() {
     let mut cluster = weather();
@@ -316,8 +316,8 @@ fn what_was_read_must_not_be_taken_back() {
     assert_eq!(cluster.violated(), ["committed-kept", "leader-completeness"]);
 }
 
-/// The truncation event is emitted before the log is truncated. After a crash between the two steps, the records named in that
-/// event may still exist, but no other truncated records may.
+/// The truncation event is emitted before the log is truncated. After a crash between the two steps, only the records named in that
+/// event may survive truncation.
 #[test]
 fn a_reported_truncation_may_never_have_happened() {
     let mut cluster = weather();
@@ -337,7 +337,7 @@ fn a_reported_truncation_may_never_have_happened() {
     assert_eq!(other.violated(), ["recovery-prefix"]);
 }
 
-/// With acks=1, the first record was acknowledged and then lost with its leader, and the second record reused its offset.
+/// With acks=1, the first record was acknowledged and then lost when its leader failed. The second record reused the same offset.
 #[test]
 fn a_lost_record_gives_its_offset_up_to_the_next_of_its_producer() {
     let mut cluster = Cluster::new();

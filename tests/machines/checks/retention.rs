@@ -1,4 +1,4 @@
-//! Tests which segments retention may delete, must keep, and must delete.
+//! Tests which segments may be deleted, must be kept, or must be deleted under the retention policy.
 
 use std::sync::Arc;
 
@@ -179,8 +179,8 @@ fn a_segment_that_grows_beyond_the_high_watermark_is_not_due() {
     assert!(cluster.violated().contains(&"retention-contract"));
 }
 
-/// Regression test for seeds 0x0 and 0x52 of chaos/compaction. A broker was first waiting for its disk, and was then waiting for
-/// the controller after a restart.
+/// Regression test for seeds 0x0 and 0x52 of chaos/compaction. A broker waited for its disk, restarted, and then waited for the
+/// controller.
 #[test]
 fn who_waits_for_a_disk_or_has_not_heard_of_its_replicas_owes_nothing() {
     let mut cluster = segments();

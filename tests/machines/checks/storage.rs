@@ -31,7 +31,7 @@ fn superseded(offsets: &[u64]) -> Vec<(u64, CleaningReason)> {
     offsets.iter().map(|offset| (*offset, CleaningReason::Superseded)).collect()
 }
 
-/// Builds a compacted log whose first batch originally had three records with one key and a fourth record with another key. The
+/// Builds a compacted log whose first batch originally had four records, three of which shared a key. The
 /// cleaner removes the superseded records and keeps the remaining two records.
 fn cleaned() -> Cluster {
     let mut cluster = Cluster::new();

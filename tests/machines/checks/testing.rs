@@ -285,7 +285,7 @@ impl Cluster {
         self.push(CONSUMER, ClientFact::PollReturned { poll: Arc::new(poll) });
     }
 
-    /// Records the start of a new leader epoch on a replica.
+    /// Marks the start of a new leader epoch on a replica.
     pub(super) fn begin_epoch(&mut self, broker: u16, epoch: LeaderEpoch) {
         let start = Offset(self.end(broker));
         let epochs = self.epochs.get_mut(usize::from(broker - 1)).expect("brokers are 1 to 3");
@@ -303,7 +303,7 @@ impl Cluster {
         epochs.clone()
     }
 
-    /// Makes the elected broker become the leader and the other ISR members become its followers.
+    /// Makes the elected broker the leader and the other ISR members its followers.
     pub(super) fn take_roles(&mut self) {
         self.high_watermark = self.high_watermark.min(self.end(self.leader));
         let (leader, epoch, high_watermark) = (self.leader, self.epoch, Offset(self.high_watermark));

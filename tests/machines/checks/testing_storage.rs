@@ -159,7 +159,7 @@ impl Cluster {
         self.push(b(broker), LogFact::SegmentCleaned { cleaned: Arc::new(cleaned) });
     }
 
-    /// Makes a broker's retention delete the records between two offsets.
+    /// Makes a broker delete the records between two offsets to enforce retention.
     pub(super) fn expire(&mut self, broker: u16, base: u64, end: u64, why: RetentionReason) {
         self.delete_segment(broker, Place::new(ORDERS, Offset(base)), Offset(end), Offset(self.high_watermark), why);
     }

@@ -63,7 +63,7 @@ impl Cluster {
         self.advance(marker + 1);
     }
 
-    /// Makes the transaction coordinator record a state change.
+    /// Makes the transaction coordinator log a state change.
     fn decide(&mut self, state: TransactionState, partitions: &[TopicPartition]) {
         let facts = TransactionFacts {
             producer: IDENTITY,

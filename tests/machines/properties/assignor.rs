@@ -1,5 +1,5 @@
 //! Property tests for the coordinator's assignors. Every subscribed partition is assigned to exactly one subscriber. The `uniform`
-//! assignor is optimally balanced and, among equally balanced assignments, moves the fewest partitions (verified by brute force for
+//! assignor is optimally balanced, and moves the fewest partitions needed to reach that balance (verified by brute force for
 //! small groups). The `range` assignor is balanced within each topic.
 
 use std::collections::BTreeSet;

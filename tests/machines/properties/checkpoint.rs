@@ -1,4 +1,4 @@
-//! Tests that a checkpoint is replaced atomically, no matter when the process is killed and the power fails.
+//! Tests that a checkpoint is replaced atomically, regardless of when the process is killed and loses power.
 
 use proptest::collection::btree_map;
 use proptest::prelude::*;

@@ -57,7 +57,7 @@ struct Trial {
     log: PartitionLog,
     config: TopicConfig,
     written: u32,
-    /// Every record ever written, as a key and a uniquely numbered value.
+    /// The key and uniquely numbered value of every record ever written.
     rows: Vec<(Bytes, Option<Bytes>)>,
     /// The sequence number of the idempotent producer's next record.
     sequence: u32,

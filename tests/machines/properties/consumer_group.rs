@@ -161,8 +161,8 @@ impl World {
     fn answered(&mut self, index: usize, answer: Result<ConsumerGroupHeartbeatResponse, ErrorCode>, is_lost: bool) {
         let client = &mut self.clients[index];
         if is_lost {
-            // The member has already reported which partitions it owns, so it must not take any more partitions until the next
-            // response arrives, even if the previous response assigned them.
+            // The member has already reported which partitions it owns. Until the next response arrives, it must not take any more
+            // partitions, even those assigned in the previous response.
             let Client { assigned, owned, .. } = client;
             assigned.retain(|partition| owned.contains(partition));
             client.says_everything = true;

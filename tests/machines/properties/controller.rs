@@ -262,7 +262,7 @@ impl Trial {
         self.ask(ProcessId::Broker(leader), AlterPartitionRequest { broker: leader, broker_epoch, partitions: vec![item] }.into());
     }
 
-    /// Crashes and restarts the controller. If a write is pending, the crash happens in the middle of it.
+    /// Crashes and restarts the controller. If a write is pending, the crash interrupts that write.
     fn crash(&mut self, after_effects: Option<u32>, power: bool) {
         if let (Some(effects), Some(due)) = (after_effects, self.server.machine.next_deadline()) {
             self.server.kill_after(Some(effects));
@@ -305,8 +305,8 @@ fn set(topic: String, key: &str, value: String) -> Request {
 }
 
 /// Asserts the invariants for unavailable brokers. A fenced broker leads no partition. A fenced broker stays in an ISR only if it
-/// is the last member and eligible leader replicas are disabled. A broker that lost a disk leads no partition that was stored on
-/// that disk. Eligible leader replicas are only kept while the ISR is below its minimum size.
+/// is the last member and eligible leader replicas are disabled. After a disk failure, a broker must not lead any partition that
+/// was stored on that disk. Eligible leader replicas are only kept while the ISR is below its minimum size.
 fn assert_fenced_brokers_are_out(image: &MetadataImage) {
     let has_elr = image.variants(Variants::default()).elr.is_on();
     for (partition, facts) in image.partitions() {

@@ -1,6 +1,6 @@
 //! Tests that the group coordinator's state is fully determined by its log. After any sequence of requests, a coordinator that
 //! replays `__consumer_offsets` must report the same offsets, consumer protocol groups and classic groups. The exception is a
-//! rebalance in progress, which never survives a failover and falls back to the previous generation.
+//! rebalance in progress, which never survives a failover. The group then falls back to the previous generation.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -36,7 +36,7 @@ enum Happening {
     Heal,
     /// One in-flight message is lost, and another is delivered out of order.
     Shuffle { lost: usize, first: usize },
-    /// One server's clock advances while the other clocks stay stopped.
+    /// One server's clock advances while the other clocks are frozen.
     Elapse { who: u16, ms: u64 },
     /// The leader resigns.
     Resign,
@@ -271,7 +271,7 @@ impl Story {
             Happening::Reconfigure { who, add } => {
                 let voter = VoterKey { voter: server(who), directory: None };
                 // Never remove the leader of a two-voter quorum. If that leader crashed before replicating its own removal, it
-                // could no longer be a candidate, and the other voter could not win an election without its vote.
+                // could no longer be a candidate. The other voter would still need the old leader's vote to win an election.
                 let may_be = |leader: &ProcessId| {
                     add || voter.voter != *leader || quorum.raft(*leader).is_some_and(|raft| raft.voters().len() > 2)
                 };

@@ -1,5 +1,5 @@
-//! Tests log recovery after a power failure at any point, on a disk that may lose any unsynced data. The recovered log must equal
-//! the original log minus a suffix that was never synced.
+//! Tests log recovery after a power failure at any point, on a disk that may lose any unsynced data. The recovered log must be a
+//! prefix of the original log and contain all synced data.
 
 use proptest::collection::vec;
 use proptest::prelude::*;

@@ -117,8 +117,8 @@ fn every_fault_emits_an_event_when_it_strikes_and_when_it_ends() {
             _ => {}
         }
     }
-    // A broker may still be down at the end of the run only if it lost data or its disk, because such a broker does not restart
-    // until the controller has fenced it.
+    // A broker may still be down at the end of the run only if it lost data or lost its disk. Such a broker does not restart until
+    // the controller has fenced it.
     for (fault, target) in open {
         let mine = |event: &&Event| Some(event.process) == target && matches!(event.fact, Fact::World(_));
         let last = events.iter().rev().find(mine).map(|event| event.fact.clone());

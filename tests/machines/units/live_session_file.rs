@@ -69,7 +69,7 @@ impl Gate for Application {
     }
 }
 
-/// Records a session with a crash and a network partition, and returns its path and event count.
+/// Saves a session that includes a crash and a network partition, and returns the file's path and event count.
 fn recorded(name: &str) -> (PathBuf, u32) {
     let path = std::env::temp_dir().join(format!("tribunal-{name}-{}.session", std::process::id()));
     let mut live = Live::start_cluster(7, ClusterText::default()).expect("it is a cluster");

@@ -12,7 +12,7 @@ fn story_at(events: &[Event], step: Step) -> Story {
     story(events, &Names::of(events), &Course::of(events), step)
 }
 
-/// Returns the explanation for the first matching event in the run that loses a record.
+/// Returns the explanation for the first matching event in a run with data loss.
 fn story_of(wanted: impl Fn(&Event) -> bool) -> Story {
     let events = &traces::LOST_RECORD.events;
     story_at(events, traces::first(events, wanted).step)

@@ -248,7 +248,7 @@ fn what_retention_removed_is_not_lost() {
     let note = "{:process :nemesis, :type :info, :f :tribunal/removed, :value {0 [[0 1]]}}\n";
     assert_eq!(found(&judged(&(note.to_owned() + &edn(&operations)), JudgeOptions::default())), [""; 0]);
 
-    // If retention removed a different offset range, the missing record is expected to exist.
+    // If retention removed a different offset range, the missing record counts as lost.
     let other = note.replace("[0 1]", "[1 2]");
     let history = super::read(&(other + &edn(&operations))).history;
     let judgement = tribunal::history::judge(&history, JudgeOptions::default());

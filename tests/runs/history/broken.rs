@@ -1,4 +1,5 @@
-//! Tests that a malformed history fails promptly with a line number, and that the operations before the error are kept.
+//! Tests that a malformed history is rejected promptly with the line number of the error, and that the operations before the error
+//! are kept.
 
 use std::io::{self, Read};
 

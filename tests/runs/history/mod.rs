@@ -1,5 +1,5 @@
-//! Tests histories in Jepsen's format, including which anomalies the checker finds, which input the parser rejects, and whether the
-//! results agree with a run's own checks.
+//! Tests histories in Jepsen's format. The tests cover which anomalies the checker finds, which input the parser rejects, and
+//! whether the results agree with a run's own checks.
 
 #![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
 

@@ -41,7 +41,7 @@ pub fn shown(reply: &Reply) -> String {
     reply.0.to_string()
 }
 
-/// Generates inputs with up to three followers. A follower can be behind, be caught up or have sent no fetch request yet. Each
+/// Generates inputs with up to three followers. Each follower is lagging, is caught up or has not fetched yet. Each
 /// follower is also either in sync or out of sync.
 pub fn situations(seed: u64) -> Vec<Question> {
     let low = seed % 7 + 1;

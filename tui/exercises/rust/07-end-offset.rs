@@ -37,7 +37,7 @@ pub fn shown(reply: &Reply) -> String {
     reply.map_or_else(|| "None".to_owned(), |(epoch, end)| format!("epoch {} ends at offset {}", epoch.0, end.0))
 }
 
-/// Generates logs with up to three epochs, with and without gaps between the epochs, and pairs each log with every epoch that a
+/// Generates logs with up to three epochs, with and without gaps between the epochs. Each log is paired with every epoch that a
 /// follower could request.
 pub fn situations(seed: u64) -> Vec<Question> {
     let first = (seed % 3) as u32 + 1;

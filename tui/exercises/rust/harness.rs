@@ -22,14 +22,14 @@ mod task;
 const BYTES_MAX: usize = 256 << 20;
 /// The time limit for one call. A correct answer takes microseconds.
 const TIME_MAX: Duration = Duration::from_secs(2);
-/// The increase in memory use, in bytes, that resets the timeout of a call. A function that keeps allocating therefore always hits
+/// A call's timeout is reset whenever memory use grows by this many bytes. A function that keeps allocating therefore always hits
 /// the memory limit. Otherwise, the machine's speed would decide whether it hits the memory limit or the time limit.
 const GROWTH: usize = 1 << 20;
 
 struct Counting;
 
 static ALLOCATED: AtomicUsize = AtomicUsize::new(0);
-/// Set while the student's function runs. The memory limit applies only during that time, because reporting a failure also
+/// Whether the student's function is running. The memory limit applies only during that time, because reporting a failure also
 /// allocates.
 static IS_ASKED: AtomicBool = AtomicBool::new(false);
 

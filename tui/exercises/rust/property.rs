@@ -1,4 +1,4 @@
-// This code is shared by all property exercises. The grader appends it to the exercise's harness file before compiling.
+// This code is shared by all property exercises. The grader appends this file to the exercise's harness before compiling.
 
 #[derive(Clone)]
 pub struct Question(Vec<Event>);

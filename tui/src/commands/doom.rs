@@ -23,7 +23,7 @@ pub(super) fn print(recorded: &RecordedRun, name: &str) -> Result<ExitVerdict, P
     let mut checks = Checks::new(scenario.drawn(seed).promises());
     trace.events.iter().for_each(|event| checks.observe(event));
     let mut violated: Vec<_> = checks.finish().into_iter().filter(|check| check.status == Status::Violated).collect();
-    // Sort the checks that affect the verdict before the checks that the run's settings do not guarantee.
+    // List the checks that affect the verdict first, followed by those that are not guaranteed to pass with these settings.
     violated.sort_by_key(|check| !check.decides);
     let named = violated.iter().find(|check| name.is_empty() || check.name == name);
     let Some(check) = named.map(|check| check.name) else {

@@ -4,7 +4,7 @@
 //! also be dumped.
 //!
 //! Kafka differs: `kafka-dump-log.sh` prints individual files. This command prints the entire directory of a log and the
-//! checkpoints. It also shows which bytes have not been synced, which a tool outside the simulation cannot know.
+//! checkpoints. The output also shows which bytes have not been synced, which a tool outside the simulation cannot know.
 
 use clap::Args;
 use tribunal::ids::{PartitionIndex, ProcessId, Step, TopicPartition};

@@ -1,4 +1,4 @@
-//! `tribunal explain` prints the causal chain of a step or the history of a record. Both are computed from the trace.
+//! `tribunal explain` prints the causal chain of a step or the history of a record. The output is computed from the trace.
 
 use clap::Args;
 use tribunal::event::{ClientFact, Event, Fact, TransactionCall, TransactionFact};
@@ -33,7 +33,7 @@ pub(crate) struct Explain {
     all: bool,
 }
 
-/// The minimum time between two events for the gap to be printed. An event that follows such a gap was caused by a timeout.
+/// A gap between two events is printed only if it is at least this long. An event that follows such a gap was caused by a timeout.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 
 /// The maximum number of events printed without `--all`. A longer chain usually consists of heartbeats.

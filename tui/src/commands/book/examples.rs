@@ -33,7 +33,7 @@ fn write_new(path: &Path, bytes: &[u8]) -> io::Result<bool> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
     match File::create_new(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(false),
-        // Remove a partially written file, or the next invocation would mistake it for a file that the reader edited.
+        // Remove a partially written file, so that the next invocation does not mistake it for a file that the reader edited.
         file => file?.write_all(bytes).map(|()| true).inspect_err(|_| drop(fs::remove_file(path))),
     }
 }

@@ -8,7 +8,7 @@ use unicode_width::UnicodeWidthStr as _;
 const WIDTH: usize = 80;
 /// The separator between two table columns.
 const GAP: &str = "  ";
-/// A placeholder for a space at which a line must not be broken.
+/// A placeholder for a non-breaking space.
 const FIXED_SPACE: char = '\u{a0}';
 
 /// Renders a page as plain text. The answers to the page's questions are moved to the end, because a terminal cannot collapse them.

@@ -171,8 +171,7 @@ fn write_small(scenario: &Scenario, failure: &Failure, file: &Path) -> Result<Op
 #[cfg(unix)]
 pub(super) fn note_interrupts(flag: &Arc<AtomicBool>) -> Result<(), Problem> {
     use signal_hook::consts::SIGINT;
-    // Register the conditional handler first, so that on the first signal it checks the flag before the other handler sets the
-    // flag.
+    // Register the conditional handler first, so that it sees the flag unset on the first signal.
     signal_hook::flag::register_conditional_default(SIGINT, Arc::clone(flag))?;
     signal_hook::flag::register(SIGINT, Arc::clone(flag))?;
     Ok(())

@@ -1,9 +1,9 @@
 //! Serializes the results of many runs, either as one JSON object (`--json`) or as a JSON Lines file that can be merged
 //! (`--results`).
 //!
-//! The first line of a results file describes the search. Each later line holds the results of the runs since the previous line. A
-//! killed search therefore loses only about one second of work, and files from any number of machines can be merged by summing
-//! their lines.
+//! The first line of a results file describes the search. Each later line holds the results of the runs since the previous line.
+//! Killing a search therefore loses only about one second of work. Files from any number of machines can be merged by adding up the
+//! results in their lines.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -24,8 +24,8 @@ pub(crate) struct Head {
     pub(crate) explore: String,
     /// The Tribunal version. Different versions may produce different runs for the same seed.
     pub(crate) version: String,
-    /// The scenario name or path that the user passed. The next two fields hold the arguments that follow the seed and the
-    /// scenario's full text.
+    /// The scenario name or path that the user passed. `arguments` holds the command-line arguments that follow the seed, and
+    /// `text` holds the scenario's full text.
     pub(crate) scenario: String,
     pub(crate) arguments: String,
     pub(crate) text: String,
@@ -40,7 +40,7 @@ impl Head {
         Repeat { scenario: self.scenario.clone(), arguments: self.arguments.clone() }
     }
 
-    /// Returns whether two files belong to the same search. The paths and the descriptions of their scenarios may differ.
+    /// Returns whether two files belong to the same search. The scenario paths and descriptions in the two files may differ.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
         // Earlier releases stored the former name of `--randomness`.
         let arguments = |head: &Self| head.arguments.replace(" --luck ", " --randomness ");

@@ -47,8 +47,8 @@ impl StudentCourse {
         Self { folder, exercises: Exercise::all_for(progress.salt()), progress, unreadable }
     }
 
-    /// Returns the default exercise for commands that do not name one. The default is the exercise that the student selected or, if
-    /// the student has passed it, the next unpassed exercise. The search wraps around at the end of the list.
+    /// Returns the default exercise for commands that do not name one. The default is the exercise that the student selected. If
+    /// that exercise is complete, the default is the next incomplete exercise. The search wraps around at the end of the list.
     pub(super) fn upcoming(&self) -> Option<&Exercise> {
         let chosen = self.exercises.iter().position(|exercise| self.progress.chosen() == Some(exercise.id)).unwrap_or(0);
         let from_chosen = self.exercises.iter().cycle().skip(chosen).take(self.exercises.len());
@@ -177,7 +177,7 @@ impl StudentCourse {
         Ok(report)
     }
 
-    /// If the answer passed the version of this exercise in an earlier release, returns a passing report.
+    /// Returns a passing report if the answer passed an earlier release's version of this exercise.
     fn passed_earlier(&self, exercise: &Exercise, file: &Path, text: &str) -> Option<Report> {
         // Only the exact text that passed is eligible, because a changed file is an answer to the current exercise. The first
         // releases did not store a hash of the text.
@@ -201,7 +201,7 @@ impl StudentCourse {
         Ok(ExitVerdict::Met)
     }
 
-    /// Records that the student has passed an exercise.
+    /// Marks an exercise as passed.
     fn pass(&mut self, exercise: &Exercise) -> Result<(), Problem> {
         let mark = self.mark(exercise);
         let is_other = mark.is_some_and(|mark| self.progress.set_answer(exercise.id, &mark));
@@ -273,7 +273,7 @@ impl StudentCourse {
         if !exercise.may.seed || first == FIRST_SEED {
             return output::print(&exercise.solution);
         }
-        // The seed in the reference solution is outside this student's range, so search for another.
+        // The seed in the reference solution is outside this student's range, so search for another seed.
         let passes = |seed: &u64| {
             let answer = StudentAnswer { seed: Some(*seed), ..StudentAnswer::default() };
             grade(exercise, &answer, first).is_ok_and(|report| report.is_passed())
