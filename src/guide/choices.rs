@@ -1,6 +1,6 @@
 //! Builds the multiple-choice options for a quiz question. The options are brokers, group members, or numbers close to the answer.
 //!
-//! Invariant: the options include the correct answer, and also the answer that would be correct at the time the question is asked.
+//! Invariant: the options include both the correct answer and the value at the time the question is asked.
 //! The options are distinct and sorted.
 
 use super::gauge::GaugeValue;
@@ -74,7 +74,7 @@ fn numbers(right: GaugeValue, then: GaugeValue, other: Option<u64>) -> Vec<Gauge
     chosen.extend(other.map(GaugeValue::Number));
     let middle = if let GaugeValue::Number(number) = right { number } else { 0 };
     let apart = (middle / 12).max(1);
-    // Vary how many options fall below and above the answer, so that the answer is not always in the same position.
+    // Vary the number of options on each side of the answer, so that its position is not predictable.
     let (near, far) = if middle % 2 == 0 { (1, 2) } else { (2, 1) };
     let above = (1..=near).map(|steps| middle.saturating_add(apart.saturating_mul(steps)));
     let below = (1..=far).filter_map(|steps| middle.checked_sub(apart.checked_mul(steps)?));

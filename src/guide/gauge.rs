@@ -1,4 +1,4 @@
-//! Tracks the value that a question asks about over the course of a run, and records the steps at which the value changes.
+//! Tracks the value that a quiz question asks about, and notes each step of the run at which the value changes.
 
 use crate::check::{CheckResult, Status};
 use crate::event::{ClientFact, ControllerFact, Event, Fact, LogFact, Names, PartitionFacts};
@@ -10,7 +10,7 @@ use crate::trace::view::{PartitionView, ReplicaView};
 
 use super::{Answer, Question, choices, words};
 
-/// The maximum number of simulation steps that the explanation of an answer cites.
+/// The maximum number of simulation steps to cite when explaining an answer.
 const STEPS_NAMED: usize = 3;
 /// The maximum number of steps between a change in the tracked value and the event that is cited to explain that change.
 const BEAT_NEARBY: u32 = 12;
@@ -40,13 +40,13 @@ pub(super) struct Gauge<'a> {
     /// The step at which the value last changed before the question was asked.
     set_before: Option<Step>,
     changes: Vec<Step>,
-    /// The last event after the question that explains why the value did not change.
+    /// The latest event that explains why the value did not change after the question was asked.
     explained_by: Option<Step>,
     /// A plausible wrong answer to offer as an option.
     other: Option<u64>,
 }
 
-/// Replays the events of the run to update the value that each [`Gauge`] tracks.
+/// Replays the run's events to update the value of each [`Gauge`].
 pub(super) fn follow(mut gauges: Vec<&mut Gauge<'_>>, events: &[Event], checks: &[CheckResult]) {
     let Some(end) = gauges.iter().map(|gauge| gauge.until).max() else { return };
     let mut view = View::new();

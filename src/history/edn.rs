@@ -9,7 +9,7 @@ use std::io::{ErrorKind, Read};
 
 use super::HistoryError;
 
-/// The maximum nesting depth. Jepsen histories nest only about ten levels deep, so a deeper file cannot be a history.
+/// The maximum nesting depth. Jepsen histories nest only about ten levels deep, so a file with deeper nesting cannot be a history.
 const DEPTH_MAX: usize = 256;
 
 /// The maximum length of a string or name, in bytes.

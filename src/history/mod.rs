@@ -59,7 +59,7 @@ pub struct History {
     /// The half-open ranges of offsets that were removed by retention, compaction or deletion, or `None` if the history does not
     /// contain this information.
     pub removed: Option<BTreeMap<Key, Vec<(u64, u64)>>>,
-    /// The anomalies that the run's configuration does not rule out.
+    /// The anomalies that are possible with the run's configuration.
     pub unpromised: Vec<Unpromised>,
     /// The injected faults. The checker ignores this list, which exists only for people who read the history file.
     pub faults: Vec<(Moment, String)>,
@@ -77,7 +77,7 @@ pub enum Scalar {
     Text(u32),
 }
 
-/// An anomaly that the run's configuration allows.
+/// An anomaly that is allowed by the run's configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unpromised {
     /// Jepsen's name for the anomaly, without the leading colon.

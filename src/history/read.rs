@@ -8,7 +8,7 @@ use std::io::Read;
 use super::edn::{Bracket, Token, Tokens};
 use super::{Action, Function, History, HistoryError, Key, Moment, Operation, OperationOutcome, Scalar, Unpromised, joined};
 
-/// The maximum combined number of operations and records. The checker uses 32-bit indexes for both.
+/// The maximum combined number of operations and records. The limit exists because the checker uses 32-bit indexes.
 const RECORDS_MAX: u64 = 2_000_000_000;
 
 /// The result of parsing a history, which may be incomplete.
@@ -211,7 +211,7 @@ impl<R: Read> Reader<R> {
         }
         if let Err(error) = self.keys_or_actions(&mut entry.value, depth) {
             entry.value_error = Some(error);
-            // Skip the rest of the invalid value. If the EDN syntax itself is invalid, skipping also fails.
+            // Skip the rest of the invalid value. If the EDN syntax itself is invalid, the value cannot be skipped either.
             self.tokens.skip_to(depth)?;
         }
         Ok(())

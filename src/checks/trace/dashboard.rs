@@ -10,11 +10,11 @@ use tribunal_model::event::{Event, Fact, NetworkFact, ReplicaFact};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::time::Duration;
 
-/// The length of the window before a step over which request rates and latencies are measured.
+/// The length of the window for measuring request rates and latencies. The window ends at the selected step.
 pub const WINDOW: Duration = Duration::from_secs(1);
 
-/// The maximum number of events to scan when computing request rates and latencies. The limit keeps stepping through a long run
-/// fast. If the limit is reached, rates are measured over a shorter period.
+/// The maximum number of events to scan when computing request rates and latencies. Without the limit, stepping through a long run
+/// would be slow. If the limit is reached, rates are measured over a shorter period.
 const WINDOW_EVENTS: usize = 20_000;
 
 /// The gauges that are always shown, even when no process reports them.

@@ -1,4 +1,5 @@
-//! Reads and writes trace files. The `--trace` option writes a trace file, and `watch`, `explain`, `check` and `diff` read one.
+//! Reads and writes trace files. The `--trace` option writes a trace file. The `watch`, `explain`, `check` and `diff` commands read
+//! trace files.
 //!
 //! The file's body (see [`sealed`]) contains a table of source locations, followed by the events, each with an index into that
 //! table.
@@ -150,8 +151,7 @@ impl Trace {
             let before = body;
             let event = Event::take(&mut body).map_err(|fault| (at, fault))?;
             let used = before.len() - body.len();
-            // Exclude the source location index that follows the encoded event, because the hash must not depend on the build that
-            // recorded the run.
+            // The hash must not depend on the build that recorded the run, so exclude the source location index after the event.
             hasher.update(before.get(..used).unwrap_or_default());
             if u64::from(event.step.0) != index {
                 let why = format!("the event is labeled as step {}", event.step.0);

@@ -1,8 +1,8 @@
-//! Decides which key events of a run to show and which to collapse into summary lines, so that the output is short enough to read.
+//! Keeps the output of a run short by collapsing some key events into summary lines.
 //!
-//! Setup and routine activity on internal topics are always collapsed. The remaining events are shown if they fit. Otherwise,
-//! routine events are collapsed first, followed by more important events. For each kind of routine event, the first occurrences
-//! stay visible. For other kinds, the first and last occurrences stay visible and the middle is collapsed.
+//! Setup events are always collapsed, as is routine activity on internal topics. The remaining events are shown if they fit.
+//! Otherwise, routine events are collapsed first, followed by more important events. For each kind of routine event, the first
+//! occurrences stay visible. For other kinds, the first and last occurrences stay visible and the middle is collapsed.
 //!
 //! Invariant: every key event belongs to exactly one [`Part`], and the parts are in chronological order.
 
@@ -16,7 +16,7 @@ use tribunal_model::event::{
 use tribunal_model::event::{counted, event_at, is_internal};
 use tribunal_model::ids::{Step, TopicId, TopicPartition};
 
-/// The default number of event lines, chosen as the most that a user is likely to scroll through.
+/// The default number of event lines. A user is unlikely to scroll through more lines than this.
 pub const LINES: usize = 200;
 
 /// The maximum number of event categories that a summary line lists.
@@ -125,7 +125,7 @@ enum FoldSubject {
 }
 
 impl FoldSubject {
-    /// Returns the singular noun that a summary line uses for events in this category, and the text that follows the noun.
+    /// Returns this category's wording for a summary line, as a singular noun and a suffix.
     fn nouns(self) -> (&'static str, &'static str) {
         match self {
             Self::Fault => ("fault", ""),
@@ -179,8 +179,9 @@ struct Beat {
     step: Step,
     subject: FoldSubject,
     importance: Importance,
-    /// The number of events of the same kind before or after this event, whichever is smaller. For routine events, only earlier
-    /// events count. As a result, the output shows just one example of a record's path from producer to consumer.
+    /// The event's distance from the first or last event of its kind, whichever is nearer. The distance is measured in events of
+    /// that kind. For routine events, only earlier events count. As a result, the output shows just one example of a record's path
+    /// from producer to consumer.
     from_end: usize,
 }
 
@@ -365,7 +366,7 @@ fn client_subject(fact: &ClientFact) -> FoldSubject {
     }
 }
 
-/// Returns the partition that an event refers to, for the kinds of events that brokers emit for both internal and regular topics.
+/// Returns the partition of a broker event that can occur on both internal and regular topics.
 #[must_use]
 pub fn partition(fact: &Fact) -> Option<TopicPartition> {
     match fact {

@@ -9,7 +9,7 @@
 //! `RequestChannel.Metrics`, `FetchMetricsManager`.
 //!
 //! Kafka differs: `UnderMinIsrPartitionCount` uses the topic's `min.insync.replicas` override. If the topic has no override, the
-//! metric uses the value that applied to the leader's most recent `acks=all` response, or 1 before the first such response.
+//! metric uses the value in effect at the leader's most recent `acks=all` response. Before the first such response, the value is 1.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
@@ -58,7 +58,7 @@ pub fn sample(events: &[Event], interval: Duration) -> Vec<Sample> {
     sample_with(events, interval, &BTreeSet::new())
 }
 
-/// Like [`sample`], but takes the set of consumers that use `isolation.level=read_committed`, which a trace does not record.
+/// Like [`sample`], but takes the set of `read_committed` consumers. A trace does not record a consumer's `isolation.level`.
 #[must_use]
 pub fn sample_with(events: &[Event], interval: Duration, read_committed: &BTreeSet<ProcessId>) -> Vec<Sample> {
     let mut meters = Meters::default();
@@ -103,7 +103,7 @@ struct Meters {
     isr: IsrMeter,
 }
 
-/// Detects the ISR changes that Kafka's meters count.
+/// Detects the ISR changes that are counted by Kafka's meters.
 #[derive(Default)]
 pub(super) struct IsrMeter {
     sizes: SortedMap<(ProcessId, TopicPartition), usize>,
@@ -298,8 +298,8 @@ fn is_under_replicated(partition: &PartitionView, replica: &ReplicaView) -> bool
 
 fn of_controller(view: &View, process: &ProcessView, add: &mut dyn FnMut(&str, usize)) {
     add("ActiveControllerCount", usize::from(process.quorum.active.is_some()));
-    // In Kafka, every controller reports these metrics from its own metadata. Here only the active controller reports them, because
-    // its metadata is complete.
+    // In Kafka, every controller reports these metrics from its own metadata. In the simulator, only the active controller reports
+    // these metrics, because its metadata is complete.
     if process.quorum.active.is_none() {
         return;
     }

@@ -48,7 +48,7 @@ impl Recorder {
         }
     }
 
-    /// Records the next event and the source location that emitted it.
+    /// Stores the next event and the source location that emitted it.
     pub fn observe(&mut self, event: &Event, line: &'static Location<'static>) {
         assert_eq!(u64::from(event.step.0), self.count, "trace steps must be consecutive, starting at 0");
         event.put(&mut self.pending);
@@ -117,8 +117,8 @@ impl Recorder {
 
 /// Returns the distinct source locations in order of first use, and each event's index into that list.
 ///
-/// One source line can have several `Location` values in a program, so locations are compared by file name and line number. The map
-/// that is keyed by `Location` address is only a cache, which avoids millions of file name comparisons.
+/// One source line can have several `Location` values in a program, so locations are compared by file name and line number. Caching
+/// the result by `Location` address avoids millions of file name comparisons.
 fn table_of(lines: &[&'static Location<'static>]) -> (Vec<Source>, Vec<u16>) {
     let mut sources: Vec<Source> = Vec::new();
     let mut by_address: SortedMap<usize, u16> = SortedMap::new();

@@ -1,4 +1,4 @@
-//! The container format that trace files and session files share. A file consists of a magic number, a format version, the program
+//! The container format shared by trace files and session files. A file consists of a magic number, a format version, the program
 //! version, the body length, the body and a checksum of the body.
 //!
 //! Invariant: a file is written under a temporary name and then renamed, so the file is either complete or absent. When a file is
@@ -104,8 +104,8 @@ impl Drop for SealedFile {
     }
 }
 
-/// Returns the version of the program that wrote a file, and the file's body. Returns an error if the file is truncated, damaged or
-/// of a different kind or format.
+/// Returns a file's body, together with the program version that wrote the file. Returns an error if the file is truncated, damaged
+/// or of a different kind or format.
 pub fn body(bytes: &[u8], kind: Kind) -> Result<(String, &[u8]), Unsealed> {
     let mut input = bytes;
     if take_bytes(&mut input, kind.magic.len()).ok() != Some(kind.magic) {

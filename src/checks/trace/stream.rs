@@ -74,7 +74,7 @@ impl TraceStream {
         !self.is_closed
     }
 
-    /// Records the next event and the source location that emitted it.
+    /// Stores the next event and the source location that emitted it.
     pub fn observe(&mut self, event: &Event, line: &'static Location<'static>) {
         if self.is_closed {
             return;
@@ -88,7 +88,7 @@ impl TraceStream {
         event.put(&mut self.buffer);
         source.put(&mut self.buffer);
         self.bytes += self.buffer.len() as u64;
-        // A trace with a gap would be invalid, so a write error closes the stream just as the size limit does.
+        // A trace with a gap would be invalid, so close the stream after a write error, as if it had reached the size limit.
         self.is_closed = self.file.write_all(&self.buffer).is_err() || self.bytes > self.bytes_max;
         self.buffer.clear();
     }

@@ -1,7 +1,7 @@
 //! Finds the problem that made a client call fail. The problem can be a server that was down or paused, a link failure, a stalled
 //! disk or a lost message.
 //!
-//! Timeouts and lost connections are not messages, so no chain of events leads from them back to the failure. This module therefore
+//! Timeouts and lost connections are not messages, so the trace does not link them to the underlying failure. This module therefore
 //! examines the servers that the client contacted, and any servers that the contacted servers depend on.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +10,7 @@ use tribunal_model::event::{ClientFact, CloseReason, ControllerFact, DiskFault, 
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 
-/// The assumed duration of a client call if no event reports when the call started. The value is the default for
+/// The duration that is assumed for a client call whose start time is not in the trace. The value is the default for
 /// `request.timeout.ms`.
 const CALL_MAX: Duration = Duration(30_000_000);
 
@@ -66,8 +66,8 @@ fn begin_of(before: &[Event], event: &Event, fact: &ClientFact) -> Instant {
     begun.unwrap_or(Instant(event.at.0.saturating_sub(CALL_MAX.0)))
 }
 
-/// Returns the client, the servers that the client has contacted since `since`, and the ISR members that the partition leader waits
-/// for.
+/// Returns the client, the servers that the client has contacted since `since`, and the ISR members that the partition leader is
+/// waiting for.
 fn involved(before: &[Event], client: ProcessId, partition: Option<TopicPartition>, since: Instant) -> BTreeSet<ProcessId> {
     let recent = before.iter().rev().take_while(|event| event.at >= since);
     let asked = recent.filter(|event| event.process == client).filter_map(|event| match &event.fact {

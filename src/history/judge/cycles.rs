@@ -67,7 +67,7 @@ pub(super) fn judge(values: &Values<'_>, findings: &mut Findings<'_>, uses_write
 #[derive(Clone, Copy)]
 struct Search<'s> {
     anomaly: &'static str,
-    /// The kind of dependency that a cycle must contain at least once.
+    /// A cycle must contain at least one dependency of this kind.
     wanted: Dependency,
     nodes: usize,
     edges: &'s [Edge],
@@ -106,7 +106,7 @@ fn writes(values: &Values<'_>) -> Vec<Edge> {
     others.map(|(before, after)| (node(before), node(after), Dependency::WriteWrite)).collect()
 }
 
-/// Returns the real-time edges, which order each operation after those that completed before it started. The completion of
+/// Returns the real-time edges, which place operation A before operation B if A completed before B started. The completion of
 /// operation `i` is the extra node `operations.len() + i`.
 fn real_time(values: &Values<'_>) -> Vec<Edge> {
     let operations = &values.history.operations;

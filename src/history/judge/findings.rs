@@ -34,7 +34,7 @@ impl<'h> Findings<'h> {
         self.policy.standing(anomaly, key)
     }
 
-    /// Counts one checked case in which the given anomaly could have occurred.
+    /// Increments the number of cases that were checked for the given anomaly.
     pub(super) fn count_case(&mut self, anomaly: &str) {
         let index = ANOMALIES.iter().position(|kind| kind.name == anomaly);
         if let Some(cases) = index.and_then(|index| self.cases.get_mut(index)) {

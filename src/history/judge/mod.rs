@@ -3,7 +3,7 @@
 //! If a history lists the records that retention and compaction removed, the absence of those records is not an anomaly. Jepsen's
 //! checker has no such feature, and Jepsen's tests run without retention or compaction.
 //!
-//! A history in which no record was acknowledged or no record was read tests nothing, so it is not considered valid.
+//! A history is not considered valid if it has no acknowledged records or no reads, because such a history tests nothing.
 
 mod cycles;
 mod findings;
@@ -209,8 +209,8 @@ fn judge_losses(values: &Values<'_>, findings: &mut Findings<'_>) {
 }
 
 impl Judgement {
-    /// Returns whether some anomalies might be explained by retention or compaction. This is possible if the history does not list
-    /// the removed records.
+    /// Returns whether some anomalies might be explained by retention or compaction. The checker cannot rule out this explanation
+    /// unless the history lists the removed records.
     #[must_use]
     pub fn may_be_false_alarm(&self, history: &History) -> bool {
         let names = [LOST_WRITE, UNSEEN, policy::POLL_SKIP, policy::INT_POLL_SKIP];

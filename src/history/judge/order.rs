@@ -58,7 +58,7 @@ fn by_key(values: &Values<'_>, operation: usize, is_read: bool) -> Vec<Vec<Seen>
     all.chunk_by(|left, right| left.0 == right.0).map(|of_key| of_key.iter().map(|(_, seen)| *seen).collect()).collect()
 }
 
-/// Forgets the last record that a process observed in each partition that is no longer assigned to the process.
+/// Clears a process's last observed record for each partition that the process no longer owns.
 fn forget_others(last: &mut LastRecords, operation: &Operation) {
     let process = operation.process;
     let known = last.range((process, Key(0))..=(process, Key(u32::MAX)));

@@ -41,8 +41,8 @@ pub(super) const CYCLE_REALTIME: &str = "G1c-realtime";
 /// All anomalies that the checker detects, starting with the most severe.
 ///
 /// Jepsen also reports `G0-process` and `G1c-process`. This checker reports those cycles as `-realtime` anomalies, because a
-/// process runs only one operation at a time. Jepsen has further names for cycles that it cannot classify before a timeout, but
-/// this checker classifies every cycle.
+/// process runs only one operation at a time. Jepsen uses additional anomaly names when it times out while classifying a cycle.
+/// This checker classifies every cycle.
 pub const ANOMALIES: &[AnomalyKind] = &[
     kind(
         LOST_WRITE,
@@ -103,7 +103,8 @@ pub enum Standing {
     Bad,
     /// Kafka allows the anomaly, for the given reason.
     Allowed(&'static str),
-    /// The anomaly is allowed because the run's configuration does not prevent it. The string is the reason that the history gives.
+    /// The anomaly is allowed because the run's configuration does not prevent it. The string holds the reason, as stated in the
+    /// history.
     NotPromised(String),
 }
 

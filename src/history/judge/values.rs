@@ -121,7 +121,7 @@ impl<'h> Values<'h> {
         let mut log = Vec::new();
         for number in 0..self.history.operations.len() {
             let is_committed = self.is_committed(number);
-            // Polled records count regardless of the operation's outcome, because a consumer must never receive uncommitted data.
+            // Include polled records regardless of the operation's outcome, because a consumer must never receive uncommitted data.
             let seen = self.actions(number).filter(|(action, _)| action.is_read || is_committed);
             log.extend(seen.filter_map(|(action, value)| Some(Stored { key: action.key, offset: action.offset?, value })));
         }

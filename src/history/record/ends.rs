@@ -15,7 +15,7 @@ use crate::history::{Unpromised, joined};
 /// The records of open and aborted transactions, based on the state of the logs at the end of the run.
 pub(super) struct Hidden {
     records: BTreeSet<(TopicPartition, Offset, LeaderEpoch)>,
-    /// The records that the log cleaner removed because their transactions were aborted.
+    /// The aborted records that the log cleaner has removed.
     cleaned: BTreeSet<(TopicPartition, Offset)>,
     /// The locations of all transaction markers. Two leaders may have written markers at the same offset, but `View` stores only
     /// one marker per offset.
@@ -83,7 +83,7 @@ impl Hidden {
         self.records.contains(&(partition, offset, epoch)) || self.cleaned.contains(&(partition, offset))
     }
 
-    /// Returns every partition of the given topics that exists at any point in the run.
+    /// Returns all partitions that the given topics have at any point in the run.
     pub(super) fn partitions_of(&self, topics: &[String], names: &Names) -> Vec<TopicPartition> {
         let named = self.partitions.iter().filter(|(topic, _)| topics.iter().any(|name| *name == names.topic(**topic)));
         named.flat_map(|(topic, count)| (0..*count).map(|index| TopicPartition::new(*topic, PartitionIndex(index)))).collect()
@@ -111,7 +111,7 @@ impl Recorder<'_> {
         view.partitions().filter(is_data).collect()
     }
 
-    /// Adds a final read to the history, which consumes every partition that has a leader from the beginning.
+    /// Adds a final read to the history. If a partition has a leader, the final read consumes the partition from the beginning.
     pub(super) fn read_all(&mut self, view: &View, end: Moment) {
         let mut polls = Vec::new();
         let mut keys = Vec::new();

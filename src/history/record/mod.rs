@@ -11,12 +11,11 @@
 //! Concurrent sends that are stored out of order are merged into one operation, because Jepsen compares the order of sends only
 //! within a process.
 //!
-//! As in Jepsen's tests, an extra client reads every partition from the beginning at the end of the run. Without this final read,
-//! records that no consumer reached could not be checked. The final read sees the leader's log as a `read_committed` consumer
-//! would.
+//! As in Jepsen's tests, the run ends with an extra client that reads every partition from the beginning. This final read makes it
+//! possible to check records that no consumer reached. The final read sees the leader's log as a `read_committed` consumer would.
 //!
-//! Invariant: an operation contains only information that its client could observe. Separate annotations list the records that
-//! retention and compaction removed and the anomalies that the configuration allows.
+//! Invariant: an operation contains only information that its client could observe. Separate annotations list the allowed anomalies
+//! and the records removed by retention or compaction.
 
 mod ends;
 mod overtaken;
@@ -293,7 +292,7 @@ impl Recorder<'_> {
         self.history.operations.push(operation);
     }
 
-    /// Records an application's seek as an `:assign` operation, because Jepsen's clients have no other way to change their
+    /// Represents an application's seek as an `:assign` operation, because Jepsen's clients have no other way to change their
     /// position.
     fn set_position(&mut self, event: &Event, partition: TopicPartition, why: PositionReason) {
         let key = self.key(partition);

@@ -1,4 +1,4 @@
-//! Handles records that were stored after a record that the same producer sent later.
+//! Handles records that were stored in a different order than the producer sent them.
 
 use std::collections::BTreeMap;
 

@@ -50,7 +50,7 @@ impl AlterPartitions {
     /// Requeues the proposals of a lost request, because their outcome is unknown.
     fn requeue_in_flight(&mut self) {
         for proposal in self.in_flight.take().map(|sent| sent.proposals).unwrap_or_default() {
-            // A newer proposal for the same partition takes precedence over the lost proposal.
+            // If the partition already has a newer proposal, that proposal replaces the lost one.
             self.unsent.entry(proposal.partition).or_insert(proposal);
         }
     }

@@ -4,8 +4,9 @@
 //! when the first transactional producer needs it. Any other topic is created when a Metadata request first names it, provided that
 //! the client sets `allow.auto.create.topics` and the broker sets `auto.create.topics.enable`.
 //!
-//! The client receives UNKNOWN_TOPIC_OR_PARTITION and retries, and it never sees the controller's response. If the topic cannot be
-//! created, for example because its replication factor exceeds the number of brokers, the client keeps retrying until it times out.
+//! The client never sees the controller's response. Instead, the client receives UNKNOWN_TOPIC_OR_PARTITION and retries. If the
+//! topic cannot be created, for example because its replication factor exceeds the number of brokers, the client keeps retrying
+//! until it times out.
 //!
 //! Invariant: this broker has at most one request in flight per topic. Several brokers may request the same topic, but the
 //! controller creates the topic only once.
@@ -110,7 +111,7 @@ impl Broker {
         }
     }
 
-    /// Returns whether the correlation ID belongs to a topic creation request, and if so, marks that request as complete.
+    /// Completes the topic creation request with the given correlation ID. Returns `false` if there is no such request.
     pub(super) fn is_topic_creation_answer(&mut self, correlation: CorrelationId) -> bool {
         let before = self.auto_topics.in_flight.len();
         self.auto_topics.in_flight.retain(|request| request.correlation != correlation);

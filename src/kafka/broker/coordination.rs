@@ -67,8 +67,8 @@ impl Broker {
         self.coordinate(cx, |_, transactions, ctx| work(transactions, ctx));
     }
 
-    /// Gives a coordinator access to this broker for the duration of one call. Afterward, completes the delayed requests that were
-    /// waiting for the records that the coordinator appended.
+    /// Gives a coordinator access to this broker for the duration of one call. If the coordinator appends records, this method then
+    /// completes any delayed requests that were waiting for them.
     fn coordinate(
         &mut self,
         cx: &mut Context<'_>,
@@ -91,8 +91,7 @@ impl Broker {
         };
         work(&mut self.groups.coordinator, &mut self.transactions.coordinator, &mut ctx);
         let (appended, markers) = (std::mem::take(&mut ctx.appended), std::mem::take(&mut ctx.markers));
-        // Completing delayed requests needs access to the whole broker, so it must wait until the coordinator has released its
-        // borrow.
+        // Complete the delayed requests only after the coordinator has released its borrow, because they need the whole broker.
         for (partition, appended) in appended {
             self.upkeep.flush_rolled_soon(partition, &self.core, cx);
             self.release_appended(partition, appended.event, cx);

@@ -53,7 +53,7 @@ impl Broker {
     }
 }
 
-/// Completes the request for each partition in which the deletion has finished or of which this broker is no longer the leader.
+/// Marks a partition as complete if its deletion has finished or this broker is no longer its leader.
 /// Returns `true` if no partition is still pending.
 pub(super) fn try_complete(
     parked: &mut ParkedDelete,

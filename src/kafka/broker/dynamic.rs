@@ -3,8 +3,8 @@
 //! The controller writes each change to the metadata log, and the change takes effect on a broker when that broker applies the
 //! record.
 //!
-//! Invariant: the effective configuration is the static configuration with the dynamic overrides from the metadata image applied,
-//! and every replica uses the effective configuration.
+//! Invariant: every replica uses the effective configuration, which combines the static configuration with the dynamic overrides in
+//! the metadata image.
 //!
 //! Source: KIP-226, KIP-584; Kafka's `DynamicBrokerConfig`, `TopicConfigHandler`.
 //!
@@ -64,7 +64,7 @@ impl Broker {
         let before = std::mem::replace(&mut self.core.setup, Arc::new(now));
         let is_same_for_replicas = before.variants == self.core.setup.variants
             && before.config.replica_lag_time_max == self.core.setup.config.replica_lag_time_max;
-        // A broker may have thousands of replicas, so update them only if a setting that they use has changed.
+        // A broker may have thousands of replicas, so update them only if a relevant setting has changed.
         if !is_same_for_replicas {
             self.core.replica_setup = Arc::new(self.core.setup.of_replicas());
             for replica in self.core.partitions.iter_mut() {

@@ -124,8 +124,8 @@ impl Broker {
             replica.read(item, reader, max_bytes, cx)?
         };
         let is_too_large = found.batches.first().is_some_and(|first| first.len() as u64 > u64::from(max_bytes));
-        // Only the first batch in the whole response may exceed the limits. An oversized batch in a later partition is not returned
-        // until a request lists that partition first (KIP-74).
+        // Only the first batch in the whole response may exceed the limits. Any other oversized batch must wait until its partition
+        // comes first in a request (KIP-74).
         if is_too_large && !budget.may_exceed {
             found.batches.clear();
         }
@@ -154,8 +154,8 @@ impl Broker {
         Ok(Some(Found { high_watermark, log_start_offset, preferred: Some(preferred), ..Found::default() }))
     }
 
-    /// Records that a follower has every record below its fetch offset, unless the follower's log has diverged from the leader's
-    /// log.
+    /// Treats a follower's fetch as an acknowledgment of every record below the fetch offset, unless the follower's log has
+    /// diverged.
     fn acknowledge(
         &mut self,
         item: &FetchPartition,

@@ -67,8 +67,7 @@ impl Forwarding {
     pub(super) fn handle_answer(&mut self, core: &BrokerCore, correlation: CorrelationId, answer: Response, cx: &mut Context<'_>) {
         let is_answered = |item: &Forwarded| item.sent.is_some_and(|(_, sent)| sent == correlation);
         let Some(index) = self.open.iter().position(is_answered) else { return };
-        // The server that responded is no longer the active controller, so it cannot serve the other requests on this connection
-        // either.
+        // This server is no longer the active controller, so the other requests on this connection would also fail.
         if answer.facts().error == Some(ErrorCode::NotController) {
             self.handle_disconnect(core, cx);
             return;

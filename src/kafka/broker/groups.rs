@@ -1,7 +1,7 @@
 //! Hosts the group coordinator on a broker.
 //!
-//! A broker coordinates the consumer groups that map to the `__consumer_offsets` partitions that it leads. This module passes
-//! requests, leadership changes and topic changes to the coordinator.
+//! Each consumer group maps to a partition of `__consumer_offsets`, and the leader of that partition coordinates the group. This
+//! module passes requests, leadership changes and topic changes to the coordinator.
 //!
 //! Invariant: when the broker becomes the leader of a `__consumer_offsets` partition, the coordinator takes over that partition in
 //! the new leader epoch. The coordinator resigns when the broker loses the leadership.
@@ -85,8 +85,8 @@ impl Broker {
             return;
         }
         let replica = self.core.partitions.get(partition);
-        // The leader epoch distinguishes two separate periods in which the same broker was the leader. If another broker was the
-        // leader in between, the coordinator must reload the consumer groups.
+        // The leader epoch distinguishes two separate periods in which the same broker was the leader. If another broker has been
+        // the leader in the meantime, the coordinator must reload the consumer groups.
         let epoch = replica.filter(|replica| replica.is_leader()).and_then(crate::replica::Partition::epoch);
         self.coordinate_groups(cx, |coordinator, ctx| match epoch {
             Some(epoch) => coordinator.become_leader(partition, epoch, ctx),

@@ -118,15 +118,14 @@ impl Lifecycle {
     }
 
     /// Allows the broker to start replicating from partition leaders once it has reached the end of the metadata log. Returns
-    /// `true` only on the call that first allows replication.
+    /// `true` only the first time that replication is allowed.
     pub(super) fn begin_following(&mut self, is_up_to_date: bool) -> bool {
         let begins = is_up_to_date && !self.may_follow();
         self.follows |= is_up_to_date;
         begins
     }
 
-    /// Returns the next heartbeat deadline if the broker is running. Heartbeats are independent of the disk only in the `Running`
-    /// state.
+    /// Returns the next heartbeat deadline if the broker is running. In all other states, heartbeats depend on the disk.
     pub(super) fn next_heartbeat(&self) -> Option<Instant> {
         if self.state == LifecycleState::Running { self.next_deadline() } else { None }
     }
@@ -153,7 +152,7 @@ impl Lifecycle {
     /// Starts a shutdown. A running broker first asks the controller to move the leadership of its partitions to other brokers.
     pub(super) fn begin_shutdown(&mut self, core: &BrokerCore, cx: &mut Context<'_>) -> LifecycleStep {
         match self.state {
-            // A broker that has never been unfenced leads no partitions, so the controller has no leadership to move.
+            // A broker that has never been unfenced leads no partitions, so there is no leadership to transfer.
             LifecycleState::Starting | LifecycleState::CatchingUp | LifecycleState::Recovered => return LifecycleStep::ShutDown,
             LifecycleState::ShuttingDown => {}
             LifecycleState::Running => {
@@ -243,7 +242,7 @@ impl Lifecycle {
                 self.state = LifecycleState::CatchingUp;
                 self.send(core, cx);
             }
-            // An error response means that the controller is reachable, so the backoff does not increase
+            // An error response shows that the controller is reachable, so do not increase the backoff
             // (`scheduleNextCommunicationAfterFailure`).
             Err(_) => self.send_after_interval(core, cx),
         }

@@ -13,8 +13,8 @@
 //! Source: Kafka's `LogManager`, `LogDirFailureChannel`, `ReplicaManager.handleLogDirFailure`, `CleanShutdownFileHandler`.
 //!
 //! Kafka differs: Kafka loads the topic configurations before the logs, and writes its checkpoints even if they have not changed.
-//! Kafka also does not flush the directory after deleting the clean shutdown marker, so the marker can reappear after a power
-//! failure.
+//! In addition, Kafka does not flush the directory after deleting the clean shutdown marker, so the marker can reappear after a
+//! power failure.
 //!
 //! Not modeled: moving replicas between directories, and broker directory IDs (KIP-858). Heartbeats list the offline replicas
 //! instead of directory IDs.
@@ -303,8 +303,8 @@ impl BrokerCore {
         offline
     }
 
-    /// Writes the given checkpoint in every live directory in which its content has changed. A failed write takes the directory
-    /// offline.
+    /// Writes the given checkpoint file to each live log directory, skipping files whose content has not changed. A failed write
+    /// takes the directory offline.
     pub(super) fn write_checkpoint(&mut self, which: Checkpoint, cx: &mut Context<'_>) {
         for directory in self.logs.live() {
             let inside = self.partitions.iter().filter(|replica| replica.log().directory() == directory);

@@ -4,8 +4,8 @@
 //! broker, and later requests wait until that request completes or exceeds `request.timeout.ms`. An unresponsive leader therefore
 //! delays every transaction that wrote to its partitions.
 //!
-//! Invariant: for each marker, the coordinator is notified exactly once, either that the leader responded or that the request was
-//! lost.
+//! Invariant: for each marker, the coordinator is notified exactly once. The notification reports either the leader's response or
+//! the loss of the request.
 //!
 //! Source: Kafka's `TransactionMarkerChannelManager.generateRequests`, `InterBrokerSendThread`.
 
@@ -21,7 +21,7 @@ use tribunal_model::protocol::{Response, WriteTxnMarkersRequest};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant, Trail};
 
-/// The simulated wake-up latency of the sender thread. Markers that are queued during this time share a request.
+/// The simulated wake-up latency of the sender thread. Markers that are queued during this delay are sent in the same request.
 const WAKE_UP: Duration = Duration(100);
 
 /// The transaction markers of one request, together with the `Trail` that records the cause of the request.

@@ -28,7 +28,7 @@ impl Handler<MetadataRequest> for Broker {
             let is_missing = |name: &&str| image.topic_by_name(name).is_none() && is_legal_topic_name(name);
             self.create_topics_on_demand(request.topics.iter().map(String::as_str).filter(is_missing), cx);
         }
-        // Clients ignore a response that lists no brokers and ask another broker instead (`NetworkClient.DefaultMetadataUpdater`).
+        // If a response lists no brokers, the client ignores it and asks another broker (`NetworkClient.DefaultMetadataUpdater`).
         let brokers = if is_ready { self.core.image.alive() } else { BrokerSet::EMPTY };
         let mut topics: Vec<_> = request.topics.iter().map(|name| self.describe_topic(name, is_ready)).collect();
         if request.all && is_ready {

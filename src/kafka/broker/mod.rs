@@ -2,8 +2,8 @@
 //!
 //! At startup, a broker loads its logs from disk, registers with the controller and starts reading the metadata log. The metadata
 //! assigns replicas to the broker and specifies which of them are leaders. A broker does not lead any partition until it has
-//! registered and caught up with the metadata. After that, the broker sends regular heartbeats, and the controller fences the
-//! broker and elects other leaders if the heartbeats stop.
+//! registered and caught up with the metadata. The broker then sends regular heartbeats. If the heartbeats stop, the controller
+//! fences the broker and elects other leaders.
 //!
 //! As a leader, the broker appends the records from Produce requests and serves Fetch requests from consumers and followers. The
 //! broker tracks each follower's progress, advances the high watermark and proposes ISR changes to the controller. A request that
@@ -13,8 +13,9 @@
 //! The broker also hosts the group coordinator and the transaction coordinator, and forwards administrative requests to the
 //! controller. Periodic tasks remove lagging followers from the ISR, write checkpoints, and apply retention and compaction.
 //!
-//! Invariant: a broker acts only on its own metadata image, which may be stale. The broker serves the partitions that it leads
-//! according to that image, even if the controller has since elected another leader, and rejects requests for other partitions.
+//! Invariant: a broker acts only on its own metadata image, which may be stale. If the image names this broker as a partition's
+//! leader, the broker serves the partition even after the controller has elected another leader. Requests for other partitions are
+//! rejected.
 //!
 //! Source: Kafka's `BrokerServer`, `KafkaApis`, `ReplicaManager`.
 //!

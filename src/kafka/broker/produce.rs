@@ -3,8 +3,8 @@
 //! The leader appends each batch to its log. With `acks=0`, the broker sends no response, and with `acks=1`, it responds
 //! immediately after the append. With `acks=all`, the request waits until the records are committed.
 //!
-//! Invariant: with `acks=all`, the producer receives a successful response only after the high watermark has passed the records,
-//! and only if the ISR was large enough both before the append and at the time of the response.
+//! Invariant: with `acks=all`, the producer receives a successful response only after the high watermark has passed the records.
+//! The ISR must also be large enough, both before the append and at the time of the response.
 //!
 //! Source: Kafka's `KafkaApis.handleProduceRequest`, `ReplicaManager.appendRecords`.
 
@@ -115,7 +115,7 @@ impl Broker {
     }
 }
 
-/// Completes the request for each partition in which the records are committed or of which this broker is no longer the leader.
+/// Marks a partition as complete if its records are committed or this broker is no longer its leader.
 /// Returns `true` if no partition is still pending.
 pub(super) fn try_complete(
     parked: &mut ParkedProduce,

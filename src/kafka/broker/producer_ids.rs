@@ -53,7 +53,7 @@ impl Broker {
     }
 
     pub(super) fn handle_producer_ids_answer(&mut self, correlation: CorrelationId, answer: AllocateProducerIdsResponse) {
-        // Ignore a block of producer IDs that answers an older request, because `free` may already hold a newer block.
+        // Ignore the response to an older request, because `free` may already hold a newer block.
         if self.producer_ids.in_flight.take_if(|(sent, _)| *sent == correlation).is_none() {
             return;
         }

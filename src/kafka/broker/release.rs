@@ -3,8 +3,8 @@
 //! Each kind of change to a partition causes the broker to recheck certain requests:
 //!
 //! * An append can complete follower fetches.
-//! * An advance of the high watermark can complete Produce requests and consumer fetches, but *not* follower fetches (KAFKA-9952).
-//! * An advance of a follower's log start offset can complete DeleteRecords requests.
+//! * An increase in the high watermark can complete Produce requests and consumer fetches, but *not* follower fetches (KAFKA-9952).
+//! * An increase in a follower's log start offset can complete DeleteRecords requests.
 //! * A new role, a new leader epoch or the removal of the replica can complete requests of every kind.
 //!
 //! Invariant: a request whose condition is not met keeps waiting until it times out.

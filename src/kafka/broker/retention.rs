@@ -40,7 +40,7 @@ impl BrokerCore {
         }
     }
 
-    /// Deletes the files of removed segments whose delay has elapsed.
+    /// Deletes the files of removed segments once the deletion delay has elapsed.
     pub(super) fn remove_set_aside(&mut self, cx: &mut Context<'_>) {
         let now = cx.mono();
         let due = self.partitions.iter().filter(|replica| replica.log().next_removal().is_some_and(|at| at <= now));

@@ -19,9 +19,9 @@ use tribunal_model::ids::{PartitionIndex, TopicPartition};
 use tribunal_model::protocol::ConfigResource;
 use tribunal_model::time::{Instant, Trail};
 
-/// The maximum number of logs that a broker creates in the call to `step` that applies new metadata. The broker creates the
-/// remaining logs in later calls and serves requests in between. Interleaving the work models Kafka's use of separate threads for
-/// applying metadata and serving clients.
+/// The maximum number of logs that a broker creates immediately when it applies new metadata. The broker creates the remaining logs
+/// in later calls to `step` and serves requests in between. This interleaving imitates Kafka, which applies metadata and serves
+/// clients on separate threads.
 const LOGS_AT_ONCE: usize = 64;
 /// The number of deferred logs to create in each call to `step`. Creating a log takes about a millisecond, and the broker can
 /// handle a request between calls.

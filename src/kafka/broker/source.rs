@@ -51,7 +51,7 @@ impl MetadataSource {
         }
     }
 
-    /// Returns whether every record that is known to be committed has been delivered to the broker.
+    /// Returns whether the broker has received all records that are known to be committed.
     pub(super) fn is_up_to_date(&self) -> bool {
         match self {
             Self::Fetched(observer) => observer.is_up_to_date(),
@@ -88,8 +88,8 @@ impl Broker {
         let before = std::mem::replace(known, end);
         *known_leader = leader;
         self.apply_metadata(drained, before, cx);
-        // A role change can complete delayed requests. This method runs outside the broker's `step` method, so it must apply the
-        // authorization results to the responses itself.
+        // A role change can complete delayed requests. Apply the authorization results to the responses here, because this method
+        // runs outside the broker's `step` method.
         self.guard.amend_replies(cx);
     }
 

@@ -1,8 +1,8 @@
 //! Hosts the transaction coordinator on a broker and handles WriteTxnMarkers requests.
 //!
-//! A broker coordinates the transactional IDs that map to the `__transaction_state` partitions that it leads. To end a transaction,
-//! the coordinator sends a WriteTxnMarkers request to the leader of each partition in the transaction, and that leader appends a
-//! commit or abort marker.
+//! Each transactional ID maps to a partition of `__transaction_state`, and the leader of that partition is the ID's coordinator. To
+//! end a transaction, the coordinator sends a WriteTxnMarkers request to the leader of each partition in the transaction, and that
+//! leader appends a commit or abort marker.
 //!
 //! Invariant: the leader acknowledges a marker only after the marker is committed. The coordinator relies on this guarantee and
 //! assumes that an acknowledged marker cannot be lost.
@@ -138,8 +138,8 @@ impl Broker {
         });
     }
 
-    /// Returns whether Apache Kafka would leave a WriteTxnMarkers request with these markers unanswered, even after all of the
-    /// request's writes have completed.
+    /// Returns whether Apache Kafka would fail to respond to this WriteTxnMarkers request, even after all of its writes have
+    /// completed.
     ///
     /// `handleWriteTxnMarkersRequest` counts the completed markers and responds when a written marker brings the count to the
     /// total. If the broker hosts none of a marker's partitions, Kafka skips the marker but still counts it as completed. However,

@@ -50,7 +50,7 @@ struct WaitingRequest {
     reply_to: ReplyTo,
     request: Request,
     trail: Trail,
-    /// The partitions being verified, each with the offset of the producer's latest marker at the time that verification began.
+    /// The partitions being verified. Each entry holds the offset of the producer's latest marker when verification began.
     partitions: Vec<(TopicPartition, Option<Offset>)>,
     producer: ProducerIdentity,
 }
@@ -224,8 +224,8 @@ impl Broker {
 
     /// Returns whether a marker has been appended since `marker`, which means that the verified transaction has already ended.
     ///
-    /// With transaction protocol version 2, a marker that has the producer's current epoch belongs to the previous transaction, so
-    /// that marker does not end the current transaction.
+    /// With transaction protocol version 2, a marker with the producer's current epoch ends the previous transaction, not the
+    /// current one.
     fn has_ended(
         &self,
         partition: TopicPartition,
@@ -241,8 +241,8 @@ impl Broker {
     /// Returns whether a producer's first batch in a partition has overtaken earlier batches that will be resent.
     ///
     /// A producer can have several batches in flight. The first batch may be rejected because the previous transaction is still
-    /// completing, and the second batch may then pass verification. A log with no state for the producer would accept the second
-    /// batch and then reject every retry of the first batch.
+    /// completing, and the second batch may then pass verification. If the log has no state for the producer, the leader would
+    /// accept the second batch and then reject every retry of the first batch.
     fn is_out_of_sequence(&self, partition: TopicPartition, waiting: &WaitingRequest) -> bool {
         let Some(sequence) = waiting.first_sequence(partition) else { return false };
         let highest = match rules_of(&waiting.request, self.core.setup.variants.transactions) {

@@ -124,7 +124,8 @@ impl Accumulator {
         let Some(key) = queue.waiting.front() else { return Readiness::Idle };
         let batch = self.batches.get(key).expect("a queued batch is unfinished");
         if let Some(retry_at) = batch.retry_at {
-            // The backoff applies only to the leader that failed, so a retry to a new leader is sent immediately (KIP-951).
+            // The backoff applies only to the leader of the failed attempt, so a retry to a new leader is sent immediately
+            // (KIP-951).
             let is_same_leader = leader_epoch <= batch.tried_epoch;
             if now < retry_at && is_same_leader {
                 return Readiness::At(retry_at, batch.trail);
@@ -226,8 +227,8 @@ impl Accumulator {
     pub(super) fn finish(&mut self, key: BatchKey) -> Option<ProducerBatch> {
         let batch = self.batches.remove(&key)?;
         // A batch can expire while its request is still being written, and Kafka must not reuse the buffer in that case
-        // (KAFKA-19012). The simulator is not affected, because the bytes are shared and immutable and releasing a batch only
-        // updates the free memory counter.
+        // (KAFKA-19012). The simulator is not affected, because the bytes are shared and immutable. Releasing a batch only updates
+        // the free memory counter.
         self.available += batch.reserved;
         let waiting = &mut self.queue(batch.queue).waiting;
         if let Some(at) = waiting.iter().position(|other| *other == key) {
@@ -270,8 +271,8 @@ impl Accumulator {
         self.queues.iter().filter(|(_, queue)| !queue.waiting.is_empty()).map(|(id, _)| *id).collect()
     }
 
-    /// Records whether a send is waiting for memory, in which case batches are sent without waiting for `linger.ms`. Returns
-    /// whether the flag changed.
+    /// Sets whether a send is waiting for memory. While a send is waiting, batches are sent without waiting for `linger.ms`.
+    /// Returns whether the flag changed.
     pub(super) fn set_exhausted(&mut self, is_exhausted: bool) -> bool {
         std::mem::replace(&mut self.is_exhausted, is_exhausted) != is_exhausted
     }

@@ -127,8 +127,8 @@ pub struct Admin {
     /// The ID of the command at the head of the queue. Command IDs start at 0.
     current: u32,
     is_in_flight: bool,
-    /// The completed commands with their errors and responses, recorded only if the admin client belongs to a service (a user
-    /// program in the simulation).
+    /// The completed commands with their errors and responses. The list is filled only if the admin client belongs to a service (a
+    /// user program in the simulation).
     answers: Option<ServiceAnswers>,
 }
 
@@ -325,14 +325,14 @@ impl Admin {
         if is_done {
             self.answer(fatal_error, cx);
         } else if !has_leaders {
-            // All leaders have responded, but some partitions need a retry, which starts by looking up their leaders again.
+            // All leaders have responded, but some partitions must be retried. The retry starts with a new leader lookup.
             self.retry_later(cx);
         }
     }
 
     /// Retries the command if the error means that the request reached the wrong node or a node that was not ready. Any other error
-    /// completes the command, as in `KafkaAdminClient`. Errors that a producer or consumer would attribute to stale metadata are
-    /// not retried either, because the controller's metadata is never stale.
+    /// completes the command, as in `KafkaAdminClient`. Unlike a producer or consumer, the admin client does not retry
+    /// stale-metadata errors, because the controller's metadata is never stale.
     fn apply_answer(&mut self, error: Option<ErrorCode>, cx: &mut Context<'_>) {
         let is_retried = |code: &ErrorCode| {
             matches!(
@@ -444,7 +444,7 @@ impl Admin {
     }
 }
 
-/// Returns whether a topic that was rejected with this error could be created once more brokers are registered.
+/// Returns whether this topic creation error may go away after additional brokers register.
 fn needs_more_brokers(code: ErrorCode) -> bool {
     matches!(code, ErrorCode::InvalidReplicationFactor | ErrorCode::InvalidReplicaAssignment)
 }

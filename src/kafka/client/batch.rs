@@ -63,7 +63,7 @@ pub(super) struct ProducerBatch {
     pub(super) retry_at: Option<Instant>,
     /// The error from the last attempt.
     pub(super) last_error: Option<ErrorCode>,
-    /// The leader epoch that the producer's metadata showed at the last attempt.
+    /// The leader epoch in the producer's metadata at the time of the last attempt.
     pub(super) tried_epoch: Option<LeaderEpoch>,
     /// Whether this batch was split from a batch that was too large for the topic.
     pub(super) is_split: bool,
@@ -120,8 +120,8 @@ impl ProducerBatch {
         }
     }
 
-    /// Returns whether the record can be added without the batch exceeding `limit` bytes. The first record always fits. A batch
-    /// created for a deleted topic accepts no records for a recreated topic with the same name.
+    /// Returns whether the record can be added without the batch exceeding `limit` bytes. The first record always fits. If the
+    /// topic has been deleted and recreated, a batch for the old topic accepts no records for the new topic.
     pub(super) fn has_room(&self, partitioned: &PartitionedRecord<'_>, limit: u64) -> bool {
         if self.partition != partitioned.partition {
             return false;
@@ -178,13 +178,13 @@ impl ProducerBatch {
         u32::try_from(self.sends.len()).expect("a batch has fewer than 2^32 records")
     }
 
-    /// Records the error from an attempt, and whether the batch may have been appended despite the error.
+    /// Stores the error from an attempt, and notes whether the batch may have been appended despite the error.
     pub(super) fn note_error(&mut self, code: ErrorCode, acks: Acks) {
         self.last_error = Some(code);
         self.may_be_appended |= !proves_not_appended(code, acks);
     }
 
-    /// Records that an attempt will get no response, which means that the batch may have been appended.
+    /// Marks the batch as possibly appended, because an attempt will never get a response.
     pub(super) fn note_no_response(&mut self, code: ErrorCode) {
         self.last_error = Some(code);
         self.may_be_appended = true;

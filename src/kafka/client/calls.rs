@@ -95,7 +95,7 @@ impl Producer {
         cx.resume(turn);
     }
 
-    /// Returns the next call that the transaction plan requires.
+    /// Returns the next producer call according to the transaction plan.
     fn planned_call(&mut self, plan: TransactionPlan, cx: &mut Context<'_>) -> Option<(ApplicationCall, Trail)> {
         let trail = cx.trail();
         let call = match self.sender.transaction_state()? {

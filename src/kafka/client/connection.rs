@@ -149,7 +149,7 @@ impl<W> Connections<W> {
         Self { purpose: Purpose::Coordinator, ..Self::new(request_timeout, backoff) }
     }
 
-    /// Marks these connections as belonging to the producer that a consumer application uses to write its output.
+    /// Marks these connections as belonging to a consumer application's output producer.
     pub(super) fn for_writing(self) -> Self {
         Self { purpose: Purpose::Producer, ..self }
     }
@@ -259,8 +259,8 @@ impl<W> Connections<W> {
         peer.failures = peer.failures.saturating_add(1);
         let retry_at = now.plus(backoff.after(peer.failures, reason, cx));
         peer.retry_at = Some(retry_at);
-        // A timeout loses every request on the connection. Responses arrive in request order, so Kafka closes the whole connection
-        // (`NetworkClient.handleTimedOutRequests`).
+        // After a timeout, every request on the connection is lost. Responses arrive in request order, so Kafka closes the whole
+        // connection (`NetworkClient.handleTimedOutRequests`).
         let lost = peer.in_flight.drain(..).map(|request| request.tag).collect();
         timers.cancel(request_due);
         timers.set(reconnect_due, retry_at, cx.trail());

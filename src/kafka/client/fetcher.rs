@@ -38,7 +38,7 @@ pub(super) struct RequestedPartition {
 ///
 /// # Panics
 ///
-/// Panics if the broker has no fetchable partition, which the caller must check first.
+/// Panics if the broker has no fetchable partition. The caller must check for this case first.
 pub(super) fn request(
     assigned: &SortedMap<u32, AssignedPartition>,
     first: u32,
@@ -121,7 +121,7 @@ pub(super) fn read(from: Offset, fetched: &FetchedPartition, arrived: Trail, rea
 ///
 /// Source: Kafka's `CompletedFetch.consumeAbortedTransactionsUpTo`.
 struct Aborted {
-    /// The aborted transactions that decoding has not reached yet, sorted by first offset.
+    /// The aborted transactions that the decoder has not reached yet, sorted by first offset.
     begins: VecDeque<(ProducerId, Offset)>,
     /// The producers that have an aborted transaction in progress at the current offset.
     open: SortedSet<ProducerId>,

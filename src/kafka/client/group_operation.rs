@@ -1,9 +1,9 @@
 //! Runs an admin operation on a consumer group as a sequence of requests.
 //!
-//! The admin client looks up the group coordinator with FindCoordinator, and repeats the lookup if that broker responds that it is
-//! not the coordinator. To reset offsets, the client finds the target offsets with Metadata and ListOffsets requests and clamps
-//! them to the log's range. The client then commits the offsets with generation -1 and no member ID, which the coordinator accepts
-//! only while the group is empty. To list groups, the client queries every broker.
+//! The admin client looks up the group coordinator with FindCoordinator. If that broker turns out not to be the coordinator, the
+//! client repeats the lookup. To reset offsets, the client finds the target offsets with Metadata and ListOffsets requests and
+//! clamps them to the log's range. The client then commits the offsets with generation -1 and no member ID, which the coordinator
+//! accepts only while the group is empty. To list groups, the client queries every broker.
 //!
 //! Source: Kafka's `CoordinatorStrategy`, `DescribeConsumerGroupsHandler` (which tries the KIP-848 API first),
 //! `AlterConsumerGroupOffsets` and `kafka-consumer-groups --reset-offsets`.

@@ -50,7 +50,7 @@ impl OffsetQuery {
 ///
 /// # Panics
 ///
-/// Panics if a position has no leader epoch but is passed in for validation, which callers never do.
+/// Panics if asked to validate a position that has no leader epoch. Callers never pass such a position.
 pub(super) fn request(items: &[(LookedUp, LeaderIdAndEpoch)], isolation: IsolationLevel) -> Request {
     let mut begins = Vec::new();
     let mut ends = Vec::new();

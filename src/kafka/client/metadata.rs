@@ -47,7 +47,7 @@ struct KnownPartition {
     epoch: Option<LeaderEpoch>,
 }
 
-/// A topic that the client requests metadata for. The topic ID is unknown until a response describes the topic.
+/// A topic whose metadata the client requests. The topic ID is unknown until a response describes the topic.
 #[derive(Clone, Debug)]
 struct KnownTopic {
     name: String,
@@ -286,10 +286,10 @@ impl Metadata {
     fn schedule_next_update(&mut self, cx: &mut Context<'_>) {
         let failures = self.equivalent_responses.max(1);
         // Kafka recomputes the jitter each time a client checks whether a refresh is due. A producer makes this check only when its
-        // backoff expires, whereas a consumer makes it on every response. A consumer keeps receiving commit responses while its
-        // topic is deleted, so it effectively gets the shortest possible backoff.
+        // backoff expires, whereas a consumer makes it on every response. A consumer keeps receiving commit responses after its
+        // topic has been deleted, so it effectively gets the shortest possible backoff.
         //
-        // Kafka differs: in Kafka, recomputing the jitter affects every metadata backoff. The simulator models the effect only for
+        // Kafka differs: Kafka recomputes the jitter for every metadata backoff. The simulator models the effect only for
         // deleted topics, where it determines which client first discovers the recreated topic.
         let is_topic_gone = self.topics.iter().any(|topic| topic.id.is_some() && topic.is_deleted);
         let wait = if self.is_busy_without_topic && is_topic_gone {
@@ -314,9 +314,9 @@ impl Metadata {
         is_new
     }
 
-    /// Records a leader epoch seen in the log or in a committed offset. If that epoch is newer than the cached epoch, the cached
-    /// leader is cleared and the metadata is refreshed. Without the refresh, the consumer might fetch from a former leader that
-    /// does not have the offset, and then reset its position.
+    /// Handles a leader epoch that the client has seen in the log or in a committed offset. If that epoch is newer than the cached
+    /// epoch, the cached leader is cleared and the metadata is refreshed. Without the refresh, the consumer might fetch from a
+    /// former leader that does not have the offset, and then reset its position.
     pub(super) fn note_epoch(&mut self, partition: TopicPartition, epoch: LeaderEpoch) {
         let topic = self.topics.iter_mut().find(|topic| topic.id == Some(partition.topic));
         let index = usize::try_from(partition.partition.0).ok();

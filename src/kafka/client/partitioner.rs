@@ -170,8 +170,9 @@ impl PartitionChooser {
         }
     }
 
-    /// Counts the bytes appended to the sticky partition. The producer switches away from the sticky partition once that partition
-    /// has received `batch.size` bytes and its last batch is full, or at the latest after twice `batch.size` bytes.
+    /// Counts the bytes appended to the sticky partition. The producer switches partitions once the sticky partition has received
+    /// `batch.size` bytes and its last batch is full. After twice `batch.size` bytes, the producer switches even if the batch is
+    /// not full.
     pub(super) fn note_appended(&mut self, partition: PartitionIndex, bytes: u64, is_batch_full: bool) {
         if self.sticky != Some(partition) || self.stickiness == StickyPartitioner::PerBatch {
             return;

@@ -14,9 +14,9 @@
 //! Stopped: no valid position, and auto.offset.reset = none
 //! ```
 //!
-//! Invariant: a consumer fetches only from the leader against which its position was validated, or from that leader's preferred
-//! read replica until the preference expires (KIP-392). A position with a known leader epoch is revalidated whenever the leader
-//! changes (KIP-320).
+//! Invariant: a consumer fetches only from the leader that validated its position, or from the preferred read replica chosen by
+//! that leader. The replica is used only until the preference expires (KIP-392). A position with a known leader epoch is
+//! revalidated whenever the leader changes (KIP-320).
 //!
 //! Source: Kafka's `SubscriptionState`, `FetchPosition` and `FetchBuffer`.
 
@@ -91,7 +91,7 @@ pub(super) struct StoredOffset {
     pub(super) is_committed: bool,
 }
 
-/// Records that have been fetched but not yet returned by a poll.
+/// A buffer of records that have been fetched but not yet returned by a poll.
 #[derive(Clone, Debug)]
 pub(super) struct Buffer {
     /// The buffered records, in offset order.
@@ -136,7 +136,7 @@ pub(super) struct AssignedPartition {
     /// The offset that a user program has stored for its next commit. Applications declared in a scenario commit their position
     /// instead.
     pub(super) stored: Option<StoredOffset>,
-    /// The error that stopped the partition, which is kept until it has been delivered to the application.
+    /// The error that stopped the consumer from fetching the partition. The error is kept until the application receives it.
     pub(super) failure: Option<ErrorCode>,
 }
 

@@ -6,8 +6,8 @@
 //!
 //! Invariant: records enter the accumulator in the order in which the application sent them. Every send completes exactly once.
 //!
-//! Kafka differs: Kafka's `send()` blocks the calling thread until the topic is known. In the simulator, the application continues,
-//! and each send keeps the timestamp of its call and has a separate `max.block.ms` deadline.
+//! Kafka differs: Kafka's `send()` blocks the calling thread until the topic is known. In the simulator, the application does not
+//! block. Each send keeps its original timestamp and has a separate `max.block.ms` deadline.
 //!
 //! This module does not model producer interceptors.
 
@@ -187,8 +187,8 @@ impl Producer {
         }
     }
 
-    /// Chooses a record's partition and appends the record to the accumulator. Returns the missing resource as an error if the send
-    /// must wait.
+    /// Chooses a record's partition and appends the record to the accumulator. If the send must wait, returns an error that
+    /// identifies the missing resource.
     fn try_enqueue(&mut self, waiting: &mut WaitingSend, cx: &mut Context<'_>) -> Result<(), MissingResource> {
         // Waiting cannot fix an invalid topic name or a missing permission, so fail the send without waiting for `max.block.ms`.
         if let Some(code) = self.sender.topic_refusal(waiting.topic) {
@@ -208,7 +208,7 @@ impl Producer {
             return Ok(());
         }
         let chosen = named.or(waiting.chosen).unwrap_or_else(|| self.choose_partition(waiting, partitions, cx));
-        // Remember the partition while the record waits for memory. Choosing again on every attempt would switch the sticky
+        // Remember the partition while the record waits for memory. Choosing a partition on every attempt would switch the sticky
         // partition without appending a record.
         waiting.chosen = Some(chosen);
         let (partition, queue) = (TopicPartition::new(topic, chosen), QueueId::new(waiting.topic, chosen));

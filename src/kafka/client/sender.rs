@@ -168,7 +168,7 @@ impl Sender {
     /// Returns a topic's ID and partition count, or `None` if the topic is unknown or deleted.
     pub(super) fn topic(&self, topic: usize) -> Option<(TopicId, u32)> {
         if self.metadata.is_deleted(topic) {
-            // Records for a deleted topic wait for the topic to be recreated.
+            // If a topic has been deleted, its records wait until the topic is recreated.
             return None;
         }
         let count = self.partition_count(topic);
@@ -218,7 +218,7 @@ impl Sender {
         }
     }
 
-    /// Records whether a send is waiting for memory, in which case batches do not wait for `linger.ms`.
+    /// Sets whether a send is waiting for memory. While a send is waiting, batches ignore `linger.ms`.
     pub(super) fn set_exhausted(&mut self, is_exhausted: bool, cx: &Context<'_>) {
         if self.accumulator.set_exhausted(is_exhausted) {
             self.update_all_readiness(cx);
@@ -371,8 +371,8 @@ impl Sender {
         None
     }
 
-    /// Sends one request containing the first batch of each partition that the broker leads. Batches that are still waiting for
-    /// `linger.ms` are included, because they need no extra request. Each request starts with a different partition, so that
+    /// Sends one Produce request that contains the first batch of each partition led by the broker. Batches that are still waiting
+    /// for `linger.ms` are included, because they need no extra request. Each request starts with a different partition, so that
     /// `max.request.size` cannot starve any partition.
     fn drain_to(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let count = (0..self.metadata.topic_count()).map(|topic| self.partition_count(topic)).sum::<u32>();
@@ -511,7 +511,7 @@ impl Sender {
     }
 }
 
-/// Updates a batch's topic ID to the ID that its topic name currently resolves to. Batches are queued by topic name, and the topic
+/// Updates a batch with the current ID of its topic. Batches are queued by topic name, and the topic
 /// ID is looked up when the request is built (KIP-516). Records queued for a deleted topic therefore go to the recreated topic.
 fn move_to_topic(batch: &mut ProducerBatch, to: TopicPartition, cx: &mut Context<'_>) {
     let from = std::mem::replace(&mut batch.partition, to);

@@ -29,8 +29,8 @@ struct PartitionSequences {
     last_acknowledged: Option<Sequence>,
     /// The unfinished batches, in sequence order.
     open: Vec<BatchKey>,
-    /// The sequence number after an expired batch whose outcome is unknown. New batches wait until the producer knows whether there
-    /// is a gap before this sequence number.
+    /// The sequence number that follows an expired batch with an unknown outcome. New batches wait until the producer knows whether
+    /// there is a gap before this sequence number.
     unresolved: Option<Sequence>,
 }
 
@@ -143,7 +143,7 @@ impl Sequences {
         }
     }
 
-    /// Records that the broker stored a batch, which may already have expired on the producer.
+    /// Marks a batch as stored by the broker. The batch may already have expired on the producer.
     pub(super) fn acknowledge(&mut self, partition: QueueId, key: BatchKey, producer: ProducerFacts, last: Sequence) {
         let Some(sequences) = self.partitions.get_mut(&partition) else { return };
         sequences.open.retain(|open| *open != key);
@@ -191,7 +191,7 @@ impl Sequences {
         let was_sent_again = batch.attempts > u32::from(batch.is_in_flight);
         match how {
             // A transactional producer cannot bump its own epoch, so later batches take over the failed batch's sequence numbers.
-            // Otherwise the broker would reject those batches, and the transaction cannot end until they complete.
+            // Otherwise the broker would reject those batches, and they must complete before the transaction can end.
             RetryRefusal::Refused if self.is_transactional => {
                 sequences.take_over(place.unwrap_or(sequences.open.len()), batch.record_count(), accumulator);
             }
@@ -224,7 +224,7 @@ impl Sequences {
         }
     }
 
-    /// Bumps the producer epoch if any partition has a sequence gap. Returns whether blocked batches may now be sendable.
+    /// Bumps the producer epoch if any partition has a sequence gap. Returns whether any batches may have been unblocked.
     pub(super) fn settle(&mut self, accumulator: &mut Accumulator, cx: &mut Context<'_>) -> bool {
         let waited = self.partitions.values().any(|sequences| sequences.unresolved.is_some());
         self.resolve();

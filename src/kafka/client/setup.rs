@@ -1,4 +1,4 @@
-//! The producer and consumer settings that a scenario provides.
+//! The settings for the producers and consumers in a scenario.
 
 use super::application::ApplicationSetup;
 use super::calls::TransactionPlan;

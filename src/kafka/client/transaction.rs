@@ -64,7 +64,7 @@ pub(super) struct TransactionManager {
     rules: TransactionRules,
     state: ProducerState,
     error: Option<ErrorCode>,
-    /// The call whose operation is in progress, even if the call itself has timed out.
+    /// The call that started the current operation. The operation continues even if the call times out.
     operation: Option<TransactionCall>,
     /// The partitions that the coordinator has added to the transaction. The field `unadded` holds the partitions that still need
     /// to be added. Neither `added` nor `unadded` is used in transaction version 2, where partition leaders add the partitions.
@@ -156,7 +156,7 @@ impl TransactionManager {
         CallResult::Waiting
     }
 
-    /// Records that the transaction contains a record for the given partition.
+    /// Notes that the transaction contains a record for the given partition.
     pub(super) fn note_partition(&mut self, partition: QueueId) {
         if self.is_version_2() {
             self.is_started = true;
@@ -223,14 +223,14 @@ impl TransactionManager {
         self.error.filter(|_| is_fatal || self.state == ProducerState::AbortableError).map(|code| (code, is_fatal))
     }
 
-    /// Records that the coordinator has ended the transaction, and returns whether the call is complete. Before transaction version
+    /// Notes that the coordinator has ended the transaction, and returns whether the call is complete. Before transaction version
     /// 2, a producer with a sequence gap must also obtain a new epoch.
     pub(super) fn note_ended(&mut self) -> bool {
         self.is_started = false;
         !self.needs_new_epoch
     }
 
-    /// Records which partitions are included in the AddPartitionsToTxn request that is being sent.
+    /// Remembers which partitions are in the outgoing AddPartitionsToTxn request.
     pub(super) fn note_partitions_asked(&mut self) {
         self.asked.clone_from(&self.unadded);
     }
@@ -245,7 +245,7 @@ impl TransactionManager {
         (self.are_offsets_added, self.is_started) = (true, true);
     }
 
-    /// Records that the transaction is open on the coordinator, even though the request that opened it is now obsolete.
+    /// Marks the transaction as open on the coordinator, even though the request that opened it is now obsolete.
     pub(super) fn note_started(&mut self) {
         self.is_started = true;
     }
@@ -270,18 +270,18 @@ impl TransactionManager {
         }
         let is_abortable = !is_fatal && self.state != ProducerState::Initializing;
         self.state = if is_abortable { ProducerState::AbortableError } else { ProducerState::FatalError };
-        // Keep the first abortable error, because that is the error that the application needs to see.
+        // Keep the first abortable error, because the application needs to see the original failure.
         self.error = self.error.filter(|_| is_abortable).or(Some(code));
         self.offsets = None;
         self.unadded.clear();
         self.operation.take()
     }
 
-    /// Records a failed send, which can leave a sequence gap. Before transaction version 2, the producer must request a new epoch
+    /// Handles a failed send, which can leave a sequence gap. Before transaction version 2, the producer must request a new epoch
     /// to recover from the gap.
     pub(super) fn note_failed_record(&mut self, code: ErrorCode, had_sequence: bool) -> Option<TransactionCall> {
         // A leader returns INVALID_TXN_STATE for a late batch. Treat the error as abortable, because only the coordinator knows
-        // whether the producer is fenced, and the next request will reveal that (KIP-588).
+        // whether the producer is fenced. The producer finds out on its next request (KIP-588).
         let code = if code == ErrorCode::InvalidTxnState { ErrorCode::TransactionAbortable } else { code };
         // Kafka does not bump the epoch if the transaction is already ending (`TransactionManager.maybeTransitionToErrorState`). An
         // expired batch can then still arrive with the same epoch as the next transaction (KAFKA-14053).

@@ -16,9 +16,8 @@
 //!
 //! Invariant: a response is sent, or an event is emitted, only after every record that it depends on is committed. The controller
 //! first emits the events, then sends the responses, and only then exposes the commit to observers. Each event is emitted once per
-//! cluster, by the active controller. By the time that a standby controller learns of a commit, the quorum leader has already
-//! emitted the trace events for it. If a newly active controller cannot confirm that an event was emitted, the controller emits
-//! that event itself.
+//! cluster, by the active controller. The quorum leader emits the trace events for a commit before any standby controller learns of
+//! that commit. If a newly active controller cannot confirm that an event was emitted, the controller emits that event itself.
 //!
 //! See Kafka's `QuorumController` (`claim`, `renounce` and `ControllerWriteEvent`).
 
@@ -57,7 +56,7 @@ pub(super) enum Activation {
     Active { epoch: LeaderEpoch },
 }
 
-/// The records and deferred response of an uncommitted decision (compare Kafka's `DeferredEventQueue`).
+/// An uncommitted decision, with its metadata records and its deferred response (compare Kafka's `DeferredEventQueue`).
 #[derive(Clone, Debug)]
 pub(super) struct PendingDecision {
     /// The decision is committed when the high watermark reaches this offset.
@@ -108,7 +107,7 @@ impl Controller {
         self.handle_raft_news(cx);
     }
 
-    /// Processes the pending notifications from the Raft layer. Call this method after every call into that layer.
+    /// Processes the pending notifications from the Raft layer. This method must run after every call into the Raft layer.
     pub(super) fn handle_raft_news(&mut self, cx: &mut Context<'_>) {
         // Write at most one snapshot. If the write fails, the process halts after this step, and retrying would loop forever.
         let mut has_written = false;
@@ -131,8 +130,8 @@ impl Controller {
         }
     }
 
-    /// Activates this controller. The controller starts a fresh heartbeat session for every broker, because the new controller does
-    /// not know the time of each broker's last heartbeat.
+    /// Activates this controller. Start a new session for every broker, because a new controller does not know when each broker
+    /// last sent a heartbeat.
     fn become_active(&mut self, epoch: LeaderEpoch, cx: &mut Context<'_>) {
         assert!(self.pending.is_empty(), "a standby controller must not have pending decisions");
         self.role = Activation::Active { epoch };
@@ -164,7 +163,7 @@ impl Controller {
             return;
         }
         let because = cx.emit(ControllerFact::ControllerDeactivated { epoch });
-        // Uncommitted records may be lost. If the next leader has them, they are applied again from the log.
+        // Uncommitted records may be lost. Any records that survive on the next leader are applied again from the log.
         self.written = Arc::default();
         self.sessions = Sessions::new(self.setup.config.broker_session_timeout);
         self.tasks = Timers::default();
@@ -176,8 +175,8 @@ impl Controller {
     }
 
     /// Appends a decision's records to the log and applies them to the `written` metadata image. The events and the response are
-    /// deferred until the records are committed. If a decision produces no records, its response is deferred until the earlier
-    /// records that the decision depends on are committed.
+    /// deferred until the records are committed. Even a decision that produces no records may depend on earlier records, so its
+    /// response waits until those records are committed.
     pub(super) fn write(&mut self, records: Vec<MetadataRecord>, reply: Option<DeferredReply>, cx: &mut Context<'_>) {
         // The offsets are known in advance, because only the active controller appends records.
         let first = self.raft.next_offset();
@@ -197,8 +196,8 @@ impl Controller {
         }
     }
 
-    /// Handles an advance of the high watermark. The active controller first emits the trace events for its decisions and persists
-    /// how far it has emitted them. The controller then sends the deferred responses and notifies the observers. Standby
+    /// Handles an increase in the high watermark. The active controller first emits the trace events for its decisions and persists
+    /// the offset that it has reached. The controller then sends the deferred responses and notifies the observers. Standby
     /// controllers only apply the records.
     fn publish(&mut self, commit: Commit, cx: &mut Context<'_>) {
         match self.role {

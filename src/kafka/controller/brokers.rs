@@ -3,7 +3,7 @@
 //! A broker registers with the controller at startup and then sends periodic heartbeats to keep its session alive. A newly
 //! registered broker is *fenced*, which means that it is not considered alive. Once the broker has applied the metadata up to its
 //! own registration record, the controller *unfences* it. The controller fences the broker again if the broker's session expires.
-//! An unfenced broker that wants to stop first goes through *controlled shutdown*, during which the controller moves its partition
+//! Before an unfenced broker stops, it goes through *controlled shutdown*, during which the controller moves its partition
 //! leadership to other brokers.
 //!
 //! After a clean shutdown, a broker includes its previous broker epoch in the new registration. If that epoch is missing or does
@@ -109,9 +109,9 @@ fn decide_registration(
         if old.incarnation == incarnation {
             return Ok((Vec::new(), old.epoch));
         }
-        // Two running processes may be misconfigured with the same broker ID, and the controller can tell that the earlier process
-        // has stopped only when its session expires. However, a broker in controlled shutdown has announced that it is stopping, so
-        // its next incarnation may register immediately (KAFKA-19047).
+        // Two running processes may be misconfigured with the same broker ID. Until the earlier process's session expires, the
+        // controller cannot know whether that process has stopped. However, a broker in controlled shutdown has announced that it
+        // is stopping, so its next incarnation may register immediately (KAFKA-19047).
         if sessions.is_valid(broker, now) && !old.in_controlled_shutdown {
             return Err(ErrorCode::DuplicateBrokerRegistration);
         }
@@ -207,15 +207,16 @@ fn next_state(image: &MetadataImage, sessions: &Sessions, request: &BrokerHeartb
     match (request.want_fence, request.want_shut_down) {
         (true, true) => BrokerState::ShutdownNow,
         (true, false) => BrokerState::Fenced,
-        // Move the broker's leadership first, so that clients have a new leader before the broker stops (KIP-631).
+        // Transfer the leadership of the broker's partitions first, so that clients have a new leader before the broker stops
+        // (KIP-631).
         (false, true) if image.leads_anything(request.broker) => BrokerState::ControlledShutdown,
         (false, true) => BrokerState::ShutdownNow,
         (false, false) => BrokerState::Unfenced,
     }
 }
 
-/// Fences a broker, which revokes its leadership and removes it from every ISR. If eligible leader replicas are disabled, the last
-/// member of an ISR is not removed.
+/// Fences a broker. The broker loses the leadership of its partitions and is removed from every ISR. If eligible leader replicas
+/// are disabled, the last member of an ISR is not removed.
 fn decide_fencing(basis: &Basis<'_>, broker: BrokerId) -> Vec<MetadataRecord> {
     let Some(present) = basis.image.broker(broker).filter(|broker| !broker.fenced) else { return Vec::new() };
     let in_controlled_shutdown = present.in_controlled_shutdown;

@@ -34,7 +34,7 @@ impl Actor {
         }
     }
 
-    /// Returns the name for the start of a sentence. Names such as `b1` stay lowercase.
+    /// Returns the name in the form that is used at the start of a sentence. Names such as `b1` stay lowercase.
     fn subject(&self) -> String {
         match self {
             Self::Named(name) => name.clone(),
@@ -53,8 +53,8 @@ impl Display for Actor {
     }
 }
 
-/// Records that a caption identifies by their keys, as in `Bob’s order` or `Alice’s and Bob’s orders`. If a key is not a person's
-/// name, the form is `order E`.
+/// A list of records, which a caption identifies by key, as in `Bob’s order` or `Alice’s and Bob’s orders`. If a key is not a
+/// person's name, the form is `order E`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Records {
     pub keys: Vec<String>,
@@ -205,7 +205,7 @@ pub enum SendKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
     Replicate,
-    /// A follower fetches a record that it has just truncated.
+    /// A follower refetches a record that it has just removed by truncating its log.
     ReplicateAgain,
     /// The leader acknowledges the record. `wait` is the time since the record was sent, if that time is long enough to mention.
     Acknowledge {
@@ -216,7 +216,7 @@ pub enum Action {
     Deduplicate,
     Delete(Deletion),
     Read,
-    /// The consumer reads the records, and the same poll also returns the given number of records that the animation does not show.
+    /// The consumer reads the records. The number counts the other records in the same poll, which the animation does not show.
     ReadWithOthers(usize),
     ReadAgain,
     /// Another member of the consumer group has already read the records.
@@ -225,7 +225,7 @@ pub enum Action {
     /// The consumer resumes at the given committed offset and thereby skips records that were never processed.
     SkipTo(Offset),
     Process,
-    /// The consumer processes the records after the given delay, which is measured from when they were sent.
+    /// The consumer processes the records after the given delay. The delay starts when the producer sends the records.
     ProcessLate(Duration),
     ProcessAgain,
 }

@@ -13,7 +13,7 @@ const SEARCHED: u32 = 512;
 /// The maximum displayed length of a record key, in characters.
 const KEY: usize = 10;
 
-/// The data that a label can use in addition to the event.
+/// The context that is needed to build the label for an event.
 #[derive(Clone, Copy)]
 pub struct LabelContext<'a> {
     pub events: &'a [Event],
@@ -133,7 +133,7 @@ fn last_of(sending: &Event, message: &MessageFacts, base: Offset, ctx: LabelCont
     })
 }
 
-/// Returns the labels for an event, which the Messages view draws on the timeline of the event's process.
+/// Returns the labels for an event, which appear on the process's timeline in the Messages view.
 #[must_use]
 pub fn event(event: &Event, ctx: LabelContext<'_>) -> Vec<String> {
     let words = match &event.fact {

@@ -1,4 +1,4 @@
-//! The history of one record, which covers how the record was sent, appended, replicated, committed, acknowledged, consumed and
+//! The history of one record. A history shows how the record was sent, appended, replicated, committed, acknowledged, consumed and
 //! removed.
 //!
 //! Invariant: a record is identified by both its offset and its content. If an offset is truncated and rewritten, the new record
@@ -135,8 +135,8 @@ impl Lives {
     }
 }
 
-/// Returns the send that produced a record. An acknowledged send is matched by its offset. Otherwise, the result is the last send
-/// with the same content before the record was appended.
+/// Returns the `send` call that produced a record. An acknowledged send is matched by its offset. For an unacknowledged record, the
+/// function returns the last send that had the same content and preceded the append.
 fn send_of(events: &[Event], record: RecordId) -> Option<Sent> {
     let mut last = None;
     let mut is_appended = false;
@@ -286,7 +286,7 @@ impl Life<'_> {
             }
             LogFact::TransactionBegan { partition: of, producer, epoch, first } if *of == partition => {
                 self.open.insert(*producer, *epoch);
-                // The transaction starts with this record only if the leader has just appended the record's batch.
+                // This record starts the transaction only if the leader has just appended its batch.
                 let is_first = is_holder && *first <= offset && self.is_just_appended(event);
                 if is_first {
                     self.transaction = Some(*producer);

@@ -1,8 +1,8 @@
 //! Turns events into English.
 //!
-//! Each event has one base sentence, which is declared with the event so that a new event is one table entry
+//! Each event has one base sentence. The sentence is declared with the event, so adding an event takes only one table entry
 //! ([`Event::text`](tribunal_model::event::Event::text)). This module builds every other description of events. Commands and views
-//! choose a form and lay it out, but they do not describe events themselves.
+//! only select and lay out these descriptions.
 //!
 //! | form | example | used by |
 //! |---|---|---|

@@ -28,7 +28,7 @@ const ERRORS_MAX: usize = 3;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TimelineLine {
     pub at: Instant,
-    /// The subject of the sentence: a process, `network` or `fault`. The subject of a summary is empty.
+    /// The subject of the sentence: a process, `network` or `fault`. For a summary line, this field is empty.
     pub subject: String,
     pub text: String,
     /// The kind of event, or `None` for a summary of several events.
@@ -41,8 +41,8 @@ pub struct FollowedRecord {
     pub partition: TopicPartition,
     pub offset: Offset,
     pub digest: Digest,
-    /// The steps at which the record was sent, was acknowledged, was found missing on a new leader and was removed from a replica,
-    /// in order.
+    /// The key steps in the record's history, in order. These are its send, its acknowledgment, the discovery that a new leader
+    /// lacks it, and its removal from a replica.
     pub steps: Vec<Step>,
 }
 
@@ -233,7 +233,7 @@ impl<'a> Narrator<'a> {
     }
 
     /// Returns whether the process in `leader` is the leader of a non-internal partition that has a replica on every process in
-    /// `followers`. If the timeline follows a record, only the partition of that record counts.
+    /// `followers`. If the timeline tracks a record, only that record's partition is considered.
     fn leads(&self, leader: &SortedSet<ProcessId>, followers: &SortedSet<ProcessId>) -> bool {
         let is_relevant = |partition: &&PartitionView| match self.record {
             Some(record) => record.partition == partition.partition,
@@ -249,7 +249,7 @@ impl<'a> Narrator<'a> {
         listed(&processes.iter().map(|process| self.names.process(*process)).collect::<Vec<_>>())
     }
 
-    /// Describes an event that affects the followed record. Returns the subject and the rest of the sentence.
+    /// Describes an event that affects the record being tracked. Returns the subject and the rest of the sentence.
     fn about_record(&self, event: &Event) -> Option<(String, String)> {
         let record = self.record.filter(|record| record.steps.contains(&event.step))?;
         let (process, offset) = (self.names.process(event.process).into_owned(), record.offset);
@@ -287,7 +287,7 @@ impl<'a> Narrator<'a> {
         }
     }
 
-    /// Describes elections, truncations and restarts without the epochs and high watermarks that the full event text includes.
+    /// Describes elections, truncations and restarts. Unlike the full event text, the description omits epochs and high watermarks.
     fn about_replica(&self, event: &Event) -> Option<String> {
         Some(match &event.fact {
             Fact::Replica(ReplicaFact::BecameLeader { partition, .. }) => {

@@ -88,7 +88,8 @@ impl View {
         }
     }
 
-    /// Handles the termination of a process, which loses its memory and, if `disk_too` is true, its disk.
+    /// Handles the termination of a process, which loses its in-memory state. If `disk_too` is true, the process also loses its
+    /// disk.
     fn end(&mut self, process: ProcessId, state: ProcessState, disk_too: bool) {
         let known = self.process_mut(process);
         known.state = state;
@@ -139,7 +140,7 @@ impl View {
 
     fn apply_client(&mut self, event: &Event, fact: &ClientFact) {
         match fact {
-            // With acks=0 there is no offset, and no durability guarantee that a loss could violate.
+            // With acks=0, the producer receives neither an offset nor a durability guarantee.
             ClientFact::SendAcknowledged { partition, send, acks, offset: Some(offset), digest, .. } => {
                 let acked =
                     Acked { producer: event.process, send: *send, acks: *acks, digest: *digest, key: None, step: event.step };

@@ -1,5 +1,5 @@
-//! Compares a replica's own view of its role with the committed metadata. Most failures of a replicated log begin with a mismatch
-//! between the two.
+//! Compares a replica's own view of its role with the committed metadata. Most failures of a replicated log begin when a replica
+//! and the metadata disagree.
 
 use super::partition::{PartitionView, ReplicaView, Role};
 use tribunal_model::ids::{BrokerId, BrokerSet, LeaderEpoch};

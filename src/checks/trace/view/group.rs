@@ -1,7 +1,7 @@
-//! The view of a consumer group, from the perspectives of both its coordinator and its consumers.
+//! The view of a consumer group, as seen by both its coordinator and its consumers.
 //!
 //! Invariant: `members` is derived only from the coordinator's events, and `consumers` and `owned` only from the consumers' events.
-//! The two perspectives may contradict each other.
+//! The coordinator and the consumers may contradict each other.
 
 use std::sync::Arc;
 
@@ -170,7 +170,7 @@ impl GroupView {
         self.owned.get_mut(index).map(Arc::make_mut).expect("the entry was just found or inserted")
     }
 
-    /// Records that the coordinator has moved the group to `epoch`.
+    /// Notes that the coordinator has moved the group to `epoch`.
     pub(super) fn reach(&mut self, epoch: i32, at: Instant) {
         if self.epoch != epoch || self.epochs.is_empty() {
             self.epoch = epoch;
@@ -186,12 +186,13 @@ impl MemberView {
 }
 
 impl OwnedView {
-    /// Returns the consumers that currently own the partition. More than one owner is a violation.
+    /// Returns the consumers that currently own the partition. It is a violation for a partition to have more than one owner.
     pub fn owners(&self) -> impl Iterator<Item = ProcessId> {
         self.holdings.iter().filter(|holding| holding.end.is_none()).map(|holding| holding.process)
     }
 
-    /// Returns the total time without an owner between the partition's first ownership and `now`, in microseconds.
+    /// Returns the total time that the partition has had no owner, in microseconds. The measurement runs from its first assignment
+    /// to `now`.
     #[must_use]
     pub fn idle_us(&self, now: Instant) -> u64 {
         let Some(first) = self.holdings.first() else { return 0 };

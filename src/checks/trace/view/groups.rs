@@ -14,7 +14,8 @@ impl View {
             GroupFact::CoordinatorLoading { partition, .. } => self.change_groups_in(*partition, |group| {
                 (group.coordinator, group.is_loading) = (Some(broker), true);
             }),
-            // The coordinator reports each loaded group in a separate event. Any group that it does not report no longer exists.
+            // The coordinator reports each loaded group in a separate event. If the coordinator does not report a group, that group
+            // no longer exists.
             GroupFact::CoordinatorLoaded { partition, .. } => self.change_groups_in(*partition, |group| {
                 (group.coordinator, group.is_loading, group.state) = (Some(broker), false, None);
                 group.members.clear();
@@ -109,7 +110,7 @@ impl View {
         }
         for partition in gone {
             if let Some(view) = self.partition_mut(partition) {
-                // The position belongs to this consumer. The next owner starts from the committed offset.
+                // Discard this consumer's position. The next owner starts from the committed offset.
                 view.readers.retain(|reader| reader.consumer != process);
             }
         }

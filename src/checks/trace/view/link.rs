@@ -1,4 +1,4 @@
-//! The view of the network. For each direction between two processes, the view tracks the messages in flight, the latest latency
+//! The view of the network. For each one-way link between two processes, the view tracks the messages in flight, the latest latency
 //! and any failure that blocks messages.
 //!
 //! Invariant: a message is in flight from the moment it is sent until it arrives or is dropped. The message is counted once,
@@ -32,7 +32,7 @@ pub struct LinkView {
 /// The state of the most recent message on a link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LastMessage {
-    /// The message was sent or arrived with normal latency.
+    /// The message has just been sent, or it arrived with normal latency.
     #[default]
     Fine,
     /// The message was lost for a reason other than a link failure or a missing receiver.

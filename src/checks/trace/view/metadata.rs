@@ -59,8 +59,8 @@ impl View {
             }
             ControllerFact::ControllerActivated { epoch } => self.process_mut(process).quorum.active = Some(*epoch),
             ControllerFact::ControllerDeactivated { .. } => self.process_mut(process).quorum.active = None,
-            // The remaining events do not change the view. Either an accompanying `PartitionChanged` event reports their effect, or
-            // they concern only the sender of a request.
+            // The remaining events do not change the view. Some of these events concern only the sender of a request, and the
+            // others are accompanied by a `PartitionChanged` event.
             _ => {}
         }
     }

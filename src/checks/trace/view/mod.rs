@@ -56,7 +56,7 @@ pub struct View {
 }
 
 impl View {
-    /// Creates the view before the first event.
+    /// Creates the initial view, to which no events have been applied.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
@@ -180,7 +180,7 @@ impl View {
         self.quorum
     }
 
-    /// Returns the latest committed voter set that any server has reported, or `None` if no server has reported one.
+    /// Returns the latest committed voter set that any server has reported, or `None` if no voter set has been reported.
     #[must_use]
     pub fn voters(&self) -> Option<&Arc<VoterSetFacts>> {
         let reported = self.processes.iter().filter_map(|process| process.quorum.voters.as_ref());

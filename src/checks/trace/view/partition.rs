@@ -10,7 +10,7 @@ use super::transactions::TransactionBounds;
 use tribunal_model::event::{Acks, BatchFacts, GroupId, PartitionFacts, ProducerFacts};
 use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, SendId, Step, TopicPartition};
 
-/// The maximum number of offsets to search backward for a preceding record when compaction has left a gap.
+/// The maximum distance, in offsets, to search backward across a compaction gap for the previous record.
 const LOOKED_BACK: u64 = 512;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -168,7 +168,7 @@ impl PartitionView {
         self.replicas.iter().find(|replica| replica.broker == broker)
     }
 
-    /// Returns the replica that the committed metadata names as leader, even if that replica does not know yet.
+    /// Returns the replica that the committed metadata names as leader, even if that replica has not yet learned of its election.
     #[must_use]
     pub fn leader(&self) -> Option<&ReplicaView> {
         self.replica(self.committed.as_ref()?.leader?)
@@ -180,14 +180,14 @@ impl PartitionView {
         self.committed.as_ref()?.leader
     }
 
-    /// Returns the leader according to the committed metadata, or `None` if that leader is not up. The followers replicate this
-    /// replica's log.
+    /// Returns the leader according to the committed metadata, or `None` if that leader is not up. The followers replicate the log
+    /// of the returned replica.
     #[must_use]
     pub fn authority(&self) -> Option<&ReplicaView> {
         self.leader().filter(|leader| leader.is_up)
     }
 
-    /// Returns the highest high watermark of any replica. Records below this offset are committed.
+    /// Returns the maximum high watermark across all replicas. Records below this offset are committed.
     #[must_use]
     pub fn committed_end(&self) -> Offset {
         self.replicas.iter().map(|replica| replica.high_watermark).max().unwrap_or_default()
@@ -230,8 +230,8 @@ impl PartitionView {
         let since = self.committed.as_ref().map_or(LeaderEpoch::ZERO, |committed| committed.epoch);
         match leader.cell(cell.offset) {
             Some(theirs) => !theirs.same_record(cell),
-            // A record past the leader's log end must come from an earlier leader, and the follower will truncate it (KIP-101). A
-            // record that is missing below the log end was removed by compaction on the leader.
+            // A record past the leader's log end must come from an earlier leader, and the follower will truncate it (KIP-101). If
+            // the leader has no record at an offset below its log end, compaction has removed the record.
             None => cell.offset >= leader.end && cell.epoch < since,
         }
     }

@@ -186,14 +186,14 @@ impl PartitionView {
     pub(super) fn promise(&mut self, offset: Offset, mut acked: Acked) {
         let held = self.holders(offset, acked.digest).find_map(|replica| replica.cell(offset));
         acked.key = held.and_then(|cell| cell.key.cloned());
-        // An offset can be acknowledged for two records only if the first record was lost in between.
+        // Two records can be acknowledged at the same offset only if the first record was lost.
         if let Some(earlier) = self.acked.get(offset).cloned().filter(|earlier| earlier.digest != acked.digest) {
             Arc::make_mut(&mut self.overwritten).push((offset, earlier));
         }
         self.acked.set(offset, acked);
     }
 
-    /// Records that an application has processed the partition's records below `end`.
+    /// Marks the partition's records below `end` as processed by the application.
     pub(super) fn process(&mut self, consumer: ProcessId, end: Offset) {
         if let Some(reader) = self.readers.iter_mut().find(|reader| reader.consumer == consumer) {
             reader.processed = Some(end);

@@ -1,7 +1,7 @@
 //! The view of one process, including its state, registration, metadata log, quorum role and disk.
 //!
-//! Invariant: when a process terminates, only its in-memory state is cleared. State that is on its disk or known to other processes
-//! is kept.
+//! Invariant: when a process terminates, only its in-memory state is cleared. The view keeps any state that is stored on disk or
+//! known to other processes.
 
 use std::sync::Arc;
 
@@ -152,7 +152,7 @@ impl ProcessView {
         (quorum.role, quorum.leader, quorum.active) = (None, None, None);
     }
 
-    /// Clears the state that is lost when the disk is replaced with an empty one.
+    /// Clears the state that is lost when the disk is replaced with an empty disk.
     pub(super) fn lose_disk(&mut self) {
         self.metadata_log = (Offset::ZERO, Offset::ZERO);
         self.quorum = QuorumView::default();

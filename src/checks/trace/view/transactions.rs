@@ -66,7 +66,7 @@ pub struct LogTransactions {
 }
 
 impl PartitionView {
-    /// Records where a transaction begins or ends. `leader` must have just appended the corresponding record.
+    /// Stores the offset at which a transaction begins or ends. `leader` must have just appended the corresponding record.
     pub(super) fn apply_transaction(&mut self, leader: BrokerId, fact: &LogFact) {
         let epoch_of = |offset| self.replica(leader).and_then(|replica| replica.cell(offset)).map(|cell| cell.epoch);
         let identity = |id: ProducerId, epoch: ProducerEpoch| ProducerIdentity { id, epoch };
@@ -87,7 +87,7 @@ impl PartitionView {
     /// Returns the transactions in one replica's log.
     #[must_use]
     pub fn transactions_of(&self, replica: &ReplicaView) -> LogTransactions {
-        // A record that retention or compaction has deleted still counts as having been in the log.
+        // Treat records that were deleted by retention or compaction as part of the log.
         let has = |offset: Offset, epoch: LeaderEpoch| {
             offset < replica.end && replica.cell(offset).is_none_or(|cell| cell.epoch == epoch)
         };

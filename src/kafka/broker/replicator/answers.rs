@@ -179,8 +179,8 @@ fn apply_epoch_end(replica: &mut Partition, part: &EndOffset, cx: &mut Context<'
     Applied::then(NextAction::Request(if is_aligned { RequestKind::Batches } else { RequestKind::EndOfEpoch }))
 }
 
-/// Applies the leader's log end offset after an out-of-range fetch. A follower that is ahead of the leader truncates its log, and
-/// any other follower requests the leader's log start offset.
+/// Applies the leader's log end offset after an out-of-range fetch. If the follower is ahead of the leader, it truncates its log.
+/// Otherwise, the follower requests the leader's log start offset.
 fn apply_leader_end(replica: &mut Partition, part: &ListedOffset, cx: &mut Context<'_>) -> Applied {
     Applied::then(match (part.error, part.offset) {
         // A follower can be ahead of the leader after an unclean leader election. The two logs may also differ below the leader's
@@ -212,8 +212,8 @@ fn apply_leader_start(replica: &mut Partition, part: &ListedOffset, cx: &mut Con
     })
 }
 
-/// Decides how a follower reacts to an error. A fenced follower waits for newer metadata, an out-of-range follower requests the
-/// leader's offsets, and any other error causes a retry after a backoff.
+/// Decides how a follower reacts to an error. If its epoch was fenced, the follower waits for newer metadata. If its fetch offset
+/// was out of range, the follower requests the leader's offsets. Any other error causes a retry after a backoff.
 fn action_after_error(code: ErrorCode) -> NextAction {
     // The leader has a newer epoch, so wait until this broker's metadata catches up.
     if code == ErrorCode::FencedLeaderEpoch {

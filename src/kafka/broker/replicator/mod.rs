@@ -10,8 +10,8 @@
 //! the leader's log end offset and then its log start offset to decide where to continue. With the older truncation protocols, a
 //! new follower requests the end offset of its last epoch before it starts fetching.
 //!
-//! Invariant: every request carries the leader epoch that this broker knows. A response is applied only if the replica is still a
-//! follower in that epoch and its log still ends at the fetch offset (KAFKA-7786).
+//! Invariant: every request carries the latest leader epoch known to this broker. A response is applied only if the replica is
+//! still a follower in that epoch and its log still ends at the fetch offset (KAFKA-7786).
 //!
 //! Source: Kafka's `AbstractFetcherThread`, `ReplicaFetcherThread`, `AbstractFetcherManager`.
 //!
@@ -70,7 +70,8 @@ struct FollowedPartition {
 /// The kind of request that a follower needs next. The variants are listed from highest to lowest priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum RequestKind {
-    /// Request the end offset of the follower's last epoch. The older truncation protocols do this before the first fetch.
+    /// Request the end offset of the follower's last epoch. The older truncation protocols send this request before the first
+    /// fetch.
     EndOfEpoch,
     /// Request the leader's log end offset, because the fetch offset was out of range.
     LeaderEnd,
@@ -103,7 +104,7 @@ struct PartitionRequest {
 enum NextAction {
     Request(RequestKind),
     BackOff,
-    /// Resume fetching from the divergence point, to which the log has just been truncated.
+    /// The log has just been truncated to the divergence point, so resume fetching from that offset.
     Truncated,
     /// Stop fetching until newer metadata arrives, for example because the follower's epoch was fenced.
     Wait,
@@ -139,7 +140,7 @@ impl Replicator {
         }
     }
 
-    /// Stops fetching a partition. If that leaves a fetcher with no partitions, removes the fetcher and closes its connection.
+    /// Stops fetching a partition. If a fetcher has no partitions left, it is removed and its connection is closed.
     pub(super) fn forget(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
         self.fetchers.retain_mut(|fetcher| {
             let Ok(index) = fetcher.index_of(partition) else { return true };

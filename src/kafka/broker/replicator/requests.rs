@@ -3,8 +3,8 @@
 //! A fetcher sends OffsetForLeaderEpoch and ListOffsets requests before Fetch requests, so that a follower truncates its log before
 //! it appends more records.
 //!
-//! Invariant: a fetcher has at most one request in flight, and each request includes only the partitions that need that request
-//! type.
+//! Invariant: a fetcher has at most one request in flight. A request includes only the partitions that currently need a request of
+//! its type.
 
 use super::{FollowedPartition, InFlightFetcherRequest, PartitionRequest, RequestKind};
 use crate::broker::Broker;

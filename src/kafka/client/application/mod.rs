@@ -4,8 +4,8 @@
 //! determines the delivery guarantee. Committing before processing gives at-most-once delivery, because a crash skips the
 //! unprocessed records. Committing after processing gives at-least-once delivery, because a crash causes records to be reprocessed.
 //!
-//! The application can also write an output record to another topic for each input record. If it commits the output records and the
-//! input offsets in one transaction, processing is exactly-once.
+//! The application can also write an output record to another topic for each input record. Committing the output records and the
+//! input offsets in one transaction gives exactly-once processing.
 //!
 //! | Topic | File |
 //! |---|---|
@@ -77,8 +77,8 @@ impl WriteSetup {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CommitMode {
     Never,
-    /// The consumer commits the offsets from earlier polls during a poll, once every `auto.commit.interval.ms`
-    /// (`enable.auto.commit`).
+    /// During a poll, the consumer commits the offsets of previously returned records. The commit happens once every
+    /// `auto.commit.interval.ms` (`enable.auto.commit`).
     Auto,
     /// The application commits synchronously after each poll, before it processes the records. This mode gives at-most-once
     /// delivery.
@@ -96,7 +96,7 @@ pub enum CommitMode {
 }
 
 impl Default for ApplicationSetup {
-    /// Returns an application that takes no processing time and relies on `enable.auto.commit`.
+    /// Returns an application that processes records instantly and relies on `enable.auto.commit`.
     fn default() -> Self {
         Self { per_record: Duration::ZERO, per_poll: Duration::ZERO, commit: CommitMode::Auto, hands_over: false, writes: None }
     }

@@ -1,5 +1,5 @@
 //! Record processing between two polls. The application processes the records one at a time and commits their offsets. Because the
-//! process can crash at any point, the timing of the commit decides between at-most-once and at-least-once delivery.
+//! process can crash at any point, the timing of the commit determines whether delivery is at-most-once or at-least-once.
 //!
 //! ```text
 //! poll ──► [commit before] ──► record ──► record ──► … ──► per-poll work ──► [commit after] ──► poll
@@ -209,7 +209,7 @@ impl Consumer {
         self.application.state != ApplicationState::Processing
     }
 
-    /// Resumes an application that was waiting for its output records, once all of them have completed.
+    /// Resumes a waiting application once all of its output records have been acknowledged or have failed.
     pub(super) fn continue_after_writing(&mut self, cx: &mut Context<'_>) {
         if self.application.state != ApplicationState::Writing || self.is_writing() {
             return;

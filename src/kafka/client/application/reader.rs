@@ -100,7 +100,7 @@ impl Consumer {
                 self.handle_command(command, cx);
                 continue;
             }
-            // Handle group membership before records, because a partition that this poll revokes must not return any more records.
+            // Handle group membership first, because the poll must not return records from a partition that it revokes.
             self.kafka.poll_group(cx);
             if !self.poll_records(cx) {
                 break;
@@ -152,7 +152,7 @@ impl Consumer {
         }
     }
 
-    /// Sends all requests that are due. Returns whether a busy application became ready to poll again as a result.
+    /// Sends all requests that are due. Returns whether doing so unblocked the application, so that it can poll again.
     fn send_due(&mut self, cx: &mut Context<'_>) -> bool {
         if cx.is_exiting() {
             return false;

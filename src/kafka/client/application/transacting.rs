@@ -57,7 +57,7 @@ impl Consumer {
     fn recover_producer(&mut self, call: TransactionCall, code: ErrorCode, cx: &mut Context<'_>) {
         let state = self.writer.as_ref().and_then(|writer| writer.producer.sender.transaction_state());
         match state {
-            // The operation is still in progress after the timeout, so the application may only repeat the same call.
+            // The operation is still in progress after the timeout, so the application's only option is to repeat the call.
             Some(ProducerState::Initializing | ProducerState::Committing | ProducerState::Aborting)
                 if code == ErrorCode::RequestTimedOut =>
             {

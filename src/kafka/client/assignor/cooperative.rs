@@ -23,8 +23,8 @@ pub(super) fn assign(members: &[AssignorMember], topics: &BTreeMap<String, u32>)
         owners.get(partition).and_then(|index| members.get(*index)).map(|member| &member.member)
     };
     for (member, partitions) in &mut assignment {
-        // Withhold the partitions that another member is still consuming. The next rebalance assigns them after that member has
-        // revoked them.
+        // Withhold the partitions that another member is still consuming. The next rebalance assigns these partitions after their
+        // current owner has revoked them.
         partitions.retain(|partition| !claimed.contains(partition) || rightful_owner(partition) == Some(member));
     }
     assignment

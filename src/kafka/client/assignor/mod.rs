@@ -12,7 +12,7 @@
 //!
 //! This module does not model rack-aware assignment (KIP-881) or custom assignors.
 //!
-//! Tests: `tests/machines/assignors.rs` compares assignments with those of Kafka's client. The golden scripts in
+//! Tests: `tests/machines/assignors.rs` compares the assignments with those computed by Kafka's client. The golden scripts in
 //! `tests/machines/golden/client` (`group_cooperative_*`, `group_eager_*`) cover a member whose assignment changes.
 
 mod claims;
@@ -33,8 +33,8 @@ use tribunal_model::protocol::{NamedPartition, Subscription};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AssignorMember {
     pub member: MemberId,
-    /// The member's `group.instance.id`. Static members are sorted by instance ID because it is stable when the member ID changes
-    /// (KIP-345).
+    /// The member's `group.instance.id`. Static members are sorted by instance ID because the instance ID stays the same when the
+    /// member ID changes (KIP-345).
     pub instance: Option<InstanceId>,
     pub subscription: Subscription,
 }

@@ -355,7 +355,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// Rediscovers the coordinator after no heartbeat has succeeded for a full session timeout.
+    /// Rediscovers the coordinator if a full session timeout passes without a successful heartbeat.
     pub(super) fn handle_silent_session(&mut self, cx: &mut Context<'_>) {
         let session = self.setup.config.session_timeout;
         let Some(group) = self.group.as_ref() else { return };

@@ -2,8 +2,8 @@
 //!
 //! Source: Kafka's `Consumer` interface.
 //!
-//! Kafka differs: a subscribed consumer must unsubscribe before it calls `assign`. In the simulator, `assign` unsubscribes
-//! automatically.
+//! Kafka differs: in Kafka, a subscribed consumer must unsubscribe before it calls `assign`. In the simulator, `assign`
+//! unsubscribes automatically.
 
 use std::sync::Arc;
 

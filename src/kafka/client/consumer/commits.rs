@@ -6,7 +6,7 @@
 //!
 //! Invariant: each CommitInvoked event is followed by exactly one CommitAnswered event, unless the process exits first. A commit
 //! counts as stored only if the coordinator acknowledges it. If a member loses a partition while its pre-revocation commit is
-//! pending, the member drops that partition from the commit, because the new owner may have committed a later offset.
+//! pending, the member drops that partition from the commit. The new owner may already have committed a later offset.
 //!
 //! Source: Kafka's `ConsumerCoordinator` (`commitOffsetsSync`, `OffsetCommitResponseHandler`) and `CommitRequestManager`; KIP-211,
 //! KIP-320, KIP-848.
@@ -362,9 +362,9 @@ impl KafkaConsumer {
         let (group_id, instance) = (group.identity.group.clone(), group.identity.instance.clone());
         let is_due = |commit: &PendingCommit| !commit.is_in_flight && !commit.is_backing_off;
         let due: Vec<CommitId> = self.commits.pending.iter().filter(|(_, commit)| is_due(commit)).map(|(id, _)| *id).collect();
-        // A classic member that left the group after starting a commit has no member ID. If the group is empty, the coordinator
-        // would mistake the sender for a standalone consumer and accept the stale offsets. The commit therefore fails locally, as
-        // in Kafka's `ConsumerCoordinator.sendOffsetCommitRequest`.
+        // If a classic member leaves the group after starting a commit, it no longer has a member ID. If the group is empty, the
+        // coordinator would mistake the sender for a standalone consumer and accept the stale offsets. The commit therefore fails
+        // locally, as in Kafka's `ConsumerCoordinator.sendOffsetCommitRequest`.
         let has_left = matches!(&group.member, ProtocolMember::Classic(member) if member.state == JoinState::Unjoined);
         if has_left && self.is_subscribed() {
             due.into_iter().for_each(|id| self.complete_commit(id, Some(ErrorCode::UnknownMemberId), cx));
@@ -426,8 +426,8 @@ impl KafkaConsumer {
         let backoff = self.backoff;
         let speaks_consumer_protocol = self.consumer_member().is_some();
         let Some(commit) = self.commits.pending.get_mut(&id) else { return };
-        // Under the consumer protocol, a member does not retry its pre-revocation commit if the topic was deleted. A retry could
-        // commit the position to a recreated topic with the same name, and the group would skip that topic's first records.
+        // Under the consumer protocol, a member does not retry its pre-revocation commit if the topic was deleted. If the topic
+        // were recreated, a retry could commit the old position and make the group skip the new topic's first records.
         let is_deleted =
             code == ErrorCode::UnknownTopicOrPartition && commit.waiter == CommitWaiter::Member && speaks_consumer_protocol;
         // STALE_MEMBER_EPOCH means that the epoch was bumped while the commit was in flight. The retry uses the new epoch, unless

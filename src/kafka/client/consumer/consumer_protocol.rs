@@ -4,8 +4,8 @@
 //!
 //! Source: Kafka's `ConsumerMembershipManager` and `ConsumerHeartbeatRequestManager`; KIP-848.
 //!
-//! Kafka differs: a member with a pattern subscription requests metadata for the topic IDs in its assignment. The simulated member
-//! learns the topic names by requesting metadata for all topics.
+//! Kafka differs: in Kafka, a member with a pattern subscription requests metadata for the topic IDs in its assignment. The
+//! simulated member learns the topic names by requesting metadata for all topics.
 
 use super::KafkaConsumer;
 use super::commits::CommitWaiter;
@@ -194,8 +194,8 @@ impl KafkaConsumer {
                 member.epoch = 0;
                 member.last_commit = None;
                 cx.emit(fact);
-                // Kafka differs: a fenced member always rejoins immediately. The simulated member backs off if it is rejected
-                // repeatedly.
+                // Kafka differs: in Kafka, a fenced member always rejoins immediately. The simulated member backs off if it is
+                // rejected repeatedly.
                 if failures > 1 {
                     self.back_off_membership(failures, cx);
                 }

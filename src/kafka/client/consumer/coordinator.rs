@@ -61,7 +61,7 @@ impl KafkaConsumer {
     }
 
     /// Forgets the coordinator after the broker responds that it does not coordinate the group. A classic consumer also closes the
-    /// connection and loses its in-flight requests. Under the consumer protocol, the consumer keeps waiting for the responses.
+    /// connection, which fails its in-flight requests. Under the consumer protocol, the consumer keeps waiting for the responses.
     pub(super) fn forget_coordinator(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let is_classic = self.classic().is_some();
         if self.mark_coordinator_unknown(broker, cx) && is_classic {

@@ -3,7 +3,7 @@
 //! Partitions are assigned either manually by the application or by a consumer group. The consumer first determines each
 //! partition's starting position from a `seek` call, the group's committed offset or `auto.offset.reset`. The consumer then fetches
 //! records from that position into a buffer, and each poll drains the buffer and advances the position. The consumer keeps at most
-//! one Fetch request in flight per broker, covering all of that broker's partitions whose buffers are empty.
+//! one Fetch request in flight per broker. The request covers each partition on that broker whose buffer is empty.
 //!
 //! A leader can redirect the consumer to a follower in the consumer's rack (KIP-392). The consumer returns to the leader after
 //! `metadata.max.age.ms`, or earlier if the follower returns an error, disconnects or does not have the requested offset.
@@ -11,8 +11,8 @@
 //! The application is separate from the consumer. [`super::application`] implements the applications that scenarios declare, and
 //! [`super::service`] exposes the consumer to user programs.
 //!
-//! Invariant: polls return a partition's records in increasing offset order and skip no record that the leader returned, until the
-//! position is reset or the partition is unassigned.
+//! Invariant: polls return a partition's records in increasing offset order, without skipping any fetched record. This guarantee
+//! holds until the position is reset or the partition is unassigned.
 //!
 //! Source: Kafka's `KafkaConsumer`, `ClassicKafkaConsumer` and `AsyncKafkaConsumer`; KIP-74, KIP-207, KIP-320, KIP-848, KIP-951.
 //!

@@ -1,6 +1,6 @@
 //! Notifies a service (a user program in the simulation) of its consumer's assignment changes and errors.
 //!
-//! The consumer calls the service's rebalance listener before it revokes partitions and waits for the listener to return. The
+//! Before revoking partitions, the consumer calls the service's rebalance listener and waits for it to return. The
 //! service can therefore commit its offsets while it still owns the partitions.
 //!
 //! Source: librdkafka's `rd_kafka_conf_set_rebalance_cb`, whose callback runs during a poll.
@@ -23,7 +23,7 @@ pub(in crate::client) enum ConsumerNotice {
     PollOverdue,
 }
 
-/// The progress of the rebalance listener call for a pending revocation.
+/// The state of the rebalance listener's callback during a pending revocation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum ListenerState {
     #[default]
@@ -41,7 +41,7 @@ pub(in crate::client) struct Notices {
 }
 
 impl Notices {
-    /// Records that the rebalance listener has returned, which allows the revocation to proceed.
+    /// Notes that the rebalance listener has returned, which allows the revocation to proceed.
     pub(in crate::client) fn listener_returned(&mut self) {
         if self.listener == ListenerState::Called {
             self.listener = ListenerState::Returned;

@@ -28,7 +28,7 @@ pub(in crate::client) struct PolledPartition {
     pub(in crate::client) poll: Arc<PollFacts>,
     /// The record values and headers, or an empty list if the application does not need them.
     pub(in crate::client) bodies: Vec<RecordBody>,
-    /// The poll event, which is recorded as the cause of the records' processing events.
+    /// The poll event. The trace lists this event as the cause when the application processes the records.
     pub(in crate::client) polled: Trail,
 }
 

@@ -62,7 +62,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// Returns the next leader to query, with the partitions whose offset lookups can share one request to that leader.
+    /// Returns the next leader to query, and the partitions to include in the offset lookup request.
     fn next_look_up(&mut self) -> Option<(BrokerId, Vec<(LookedUp, LeaderIdAndEpoch)>)> {
         let mut items: Vec<(LookedUp, LeaderIdAndEpoch)> = Vec::new();
         for (number, assigned) in &self.assigned {
@@ -196,8 +196,8 @@ impl KafkaConsumer {
         assigned.apply_end_offset(query, end, self.setup.config.auto_offset_reset, cx);
     }
 
-    /// Handles a partition-level error from a broker by retrying after a backoff or, if the error is fatal, by stopping the
-    /// partition.
+    /// Handles a partition-level error from a broker. The consumer retries after a backoff, or stops fetching the partition if the
+    /// error is fatal.
     pub(super) fn handle_refusal(&mut self, number: u32, code: ErrorCode, leader: Option<LeaderIdAndEpoch>, cx: &mut Context<'_>) {
         // A new leader returns OFFSET_NOT_AVAILABLE until its high watermark has caught up (KIP-207).
         if is_stale_metadata(code) || code == ErrorCode::OffsetNotAvailable {

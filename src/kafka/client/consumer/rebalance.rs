@@ -63,7 +63,7 @@ impl KafkaConsumer {
         number
     }
 
-    /// Removes partitions from the assignment and returns the removed partitions.
+    /// Removes partitions from the assignment and returns them.
     pub(super) fn remove(&mut self, numbers: &[u32]) -> Vec<TopicPartition> {
         let mut removed = Vec::new();
         for number in numbers {
@@ -90,7 +90,7 @@ impl KafkaConsumer {
         cx.emit(ClientFact::PartitionsAssigned { group, epoch, partitions: Arc::new(taken) });
     }
 
-    /// Removes partitions from the assignment and reports any removed partitions as revoked or lost.
+    /// Removes partitions from the assignment and reports them as revoked or lost.
     pub(super) fn release(&mut self, numbers: &[u32], how: RemovalReason, cx: &mut Context<'_>) {
         if how == RemovalReason::Lost && !numbers.is_empty() {
             let names = self.names_of(numbers);

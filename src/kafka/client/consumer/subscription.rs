@@ -36,7 +36,7 @@ pub(super) enum SubscriptionState {
 }
 
 impl KafkaConsumer {
-    /// Returns whether the consumer has a subscription, and is therefore a group member or is trying to join.
+    /// Returns whether the consumer has a subscription. A subscribed consumer is either in the group or trying to join it.
     pub(in crate::client) fn is_subscribed(&self) -> bool {
         match self.subscription {
             SubscriptionState::AssignedPartition => false,
@@ -120,7 +120,7 @@ impl KafkaConsumer {
         self.subscription = subscription;
         cx.emit(ClientFact::Subscribed { group: id, topics: Arc::new(names) });
         match self.group.as_mut().map(|group| &mut group.member) {
-            // The coordinator may accept the new subscription, so a member whose previous join failed tries again.
+            // If the previous join failed, try again, because the coordinator may accept the new subscription.
             Some(ProtocolMember::Classic(member)) if member.state == JoinState::Failed => member.join_again(),
             Some(ProtocolMember::Consumer(member))
                 if matches!(member.state, MembershipState::Unsubscribed | MembershipState::Failed) =>

@@ -61,7 +61,7 @@ pub(in crate::client) enum Consequence {
     SeekCoordinator(BrokerId),
     /// The consumer must back off before the next request. The value is the number of consecutive errors.
     BackOff(u32),
-    /// The consumer has lost its membership under the given member ID. The next poll reports its partitions as lost.
+    /// The consumer with the given member ID is no longer in the group. The next poll reports its partitions as lost.
     Lost(MemberId, ErrorCode),
     /// The coordinator returned a fatal error.
     Fail(ErrorCode),
@@ -221,7 +221,7 @@ impl ClassicMembership {
         };
         let members: Vec<AssignorMember> = response.members.iter().map(member).collect();
         let assignment = match self.strategy {
-            // A static leader that rejoins after a restart does not compute a new assignment, and the coordinator returns the
+            // A static leader that rejoins after a restart does not compute a new assignment. Instead, the coordinator returns the
             // current assignment in the SyncGroup response (KIP-814).
             Some(strategy) if !response.skip_assignment => assign(strategy, &members, &topics),
             Some(_) | None => Assignment::new(),
@@ -230,7 +230,7 @@ impl ClassicMembership {
         assignment
     }
 
-    /// Records that the member has applied its assignment.
+    /// Notes that the member has applied its assignment.
     pub(in crate::client) fn become_stable(&mut self, assignment: Vec<NamedPartition>) {
         self.state = JoinState::Stable;
         self.is_prepared = false;

@@ -14,13 +14,14 @@
 //! ```
 //!
 //! Invariant: a member reports exactly the partitions that it owns, so a heartbeat reflects an assignment or revocation only after
-//! the change has been applied. The member adds no partitions while a heartbeat that reports its owned partitions is in flight.
+//! the change has been applied. After reporting its owned partitions in a heartbeat, the member adds no partitions while that
+//! heartbeat is in flight.
 //!
 //! Source: Kafka's `ConsumerMembershipManager` and `ConsumerHeartbeatRequestManager`; KIP-848.
 //!
-//! Kafka differs: a member can add partitions from an earlier response while a heartbeat is in flight. Because the heartbeat does
-//! not list those partitions, the coordinator may treat them as revoked and assign them to another member. Both members then own
-//! the partitions until the first member is fenced on its next heartbeat.
+//! Kafka differs: in Kafka, a member can add partitions from an earlier response while a heartbeat is in flight. Because the
+//! heartbeat does not list those partitions, the coordinator may treat them as revoked and assign them to another member. Both
+//! members then own the partitions until the first member is fenced on its next heartbeat.
 //!
 //! Kafka differs: Kafka's `MemberState` also has PREPARE_LEAVING and LEAVING states. The simulated member revokes its partitions,
 //! reports the revocation and leaves the group in a single step.
@@ -60,7 +61,7 @@ pub(in crate::client) enum MembershipState {
     Failed,
 }
 
-/// The field values sent in earlier heartbeats, which allow the member to omit unchanged fields (Kafka's
+/// The values that were sent in earlier heartbeats. The member uses these values to omit unchanged fields (Kafka's
 /// `HeartbeatState.SentFields`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct SentFields {

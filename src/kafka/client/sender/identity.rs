@@ -24,7 +24,7 @@ pub(super) enum ProducerIdRequest {
 }
 
 impl Sender {
-    /// Returns whether the sequence and transaction state allows the partition's first batch to be sent.
+    /// Returns whether the partition's first batch may be sent, given the sequence numbers and the transaction state.
     pub(super) fn may_send(&self, queue: QueueId) -> bool {
         let Some(sequences) = &self.sequences else { return true };
         if self.transactions.as_ref().is_some_and(|transactions| !transactions.manager.may_send(queue)) {
@@ -86,7 +86,7 @@ impl Sender {
         SentBatch { queue, key, sequences: batch.producer.map(|producer| (producer, batch.record_count())) }
     }
 
-    /// Records the sequence numbers of a batch that the broker has acknowledged.
+    /// Stores the sequence numbers of a batch that the broker has acknowledged.
     pub(super) fn acknowledge_sequences(&mut self, sent: SentBatch) {
         if let (Some(sequences), Some((producer, records))) = (&mut self.sequences, sent.sequences) {
             let last = producer.base_sequence.plus(records).before();

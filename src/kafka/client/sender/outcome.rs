@@ -1,8 +1,8 @@
 //! Handles the outcome of each Produce attempt. Depending on the response, the sender acknowledges, retries, splits or fails the
 //! batch.
 //!
-//! Invariant: the sender emits SendFailed only if the broker rejected every attempt before appending the batch. After a lost
-//! response or an error that does not rule out an append, a failed send is always reported as unknown.
+//! Invariant: the sender emits SendFailed only if the broker rejected every attempt before appending the batch. If a response was
+//! lost or an error does not rule out an append, the sender reports the outcome as unknown rather than failed.
 //!
 //! Source: Kafka's `Sender.completeBatch`, `canRetry` and `failBatch`; KIP-91, KAFKA-8350, KIP-951.
 

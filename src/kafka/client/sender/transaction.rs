@@ -27,7 +27,7 @@ pub(super) struct SenderTransactions {
     is_in_flight: bool,
     /// The call that the application is blocked on.
     awaited: Option<TransactionCall>,
-    /// The completed call and its error, which are kept until the application collects them.
+    /// The completed call and its error, if any. The result is kept until the application retrieves it.
     returned: Option<(TransactionCall, Option<ErrorCode>)>,
 }
 
@@ -105,7 +105,7 @@ impl Sender {
         cx.emit(ClientFact::TransactionReturned { id: transactions.manager.id.clone(), call, code });
     }
 
-    /// Records that the open transaction contains a record for the given partition.
+    /// Notes that the open transaction contains a record for the given partition.
     pub(super) fn note_in_transaction(&mut self, queue: QueueId) {
         if let Some(transactions) = &mut self.transactions {
             transactions.manager.note_partition(queue);
@@ -121,7 +121,7 @@ impl Sender {
         self.update_all_readiness(cx);
     }
 
-    /// Records that a send has failed, which prevents the current transaction from committing.
+    /// Notes that a send has failed, which prevents the current transaction from committing.
     pub(in crate::client) fn fail_transaction(&mut self, code: ErrorCode, had_sequence: bool, cx: &mut Context<'_>) {
         let Some(transactions) = &mut self.transactions else { return };
         let failed = transactions.manager.note_failed_record(code, had_sequence);

@@ -23,7 +23,7 @@ use tribunal_model::time::Instant;
 
 #[derive(Clone, Debug)]
 struct AwaitedCommit {
-    /// The consumer's ID for the commit.
+    /// The ID that the consumer assigned to the commit.
     commit: CommitId,
     /// The ID of the service's call.
     number: u32,

@@ -36,8 +36,8 @@ pub struct ServiceSetup {
     pub variants: Variants,
 }
 
-/// The number of send IDs reserved for each of a service's producers. The ID ranges must not overlap, because events identify a
-/// send by its process and send ID.
+/// The number of send IDs reserved for each of a service's producers. The ID ranges must not overlap, because events identify each
+/// send only by its process and its `SendId`.
 pub const SENDS_PER_CLIENT: u32 = 1_000_000;
 
 #[derive(Clone, Debug)]

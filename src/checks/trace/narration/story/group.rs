@@ -118,7 +118,7 @@ impl StoryContext<'_> {
         }
     }
 
-    /// Describes the first partition with records that were read but not committed, which the next owner will read again.
+    /// Describes the first partition that has been read past its committed offset. The next owner will read those records again.
     fn uncommitted(&self, partitions: &[TopicPartition]) -> String {
         let behind = partitions.iter().find_map(|id| {
             // Use the state before the event, because a consumer's position is discarded when it loses the partition.

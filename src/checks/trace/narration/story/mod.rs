@@ -21,8 +21,7 @@ use tribunal_model::time::Duration;
 pub struct Story {
     /// A description of the event, in a few sentences.
     pub what: String,
-    /// The event's causes, starting with the most direct. A message is represented by the event that sent it rather than by its
-    /// arrival.
+    /// The event's causes, starting with the most direct. A message is represented by its send event rather than its arrival event.
     pub why: Vec<Link>,
     /// The next key event.
     pub next: Option<Link>,

@@ -251,8 +251,8 @@ impl StoryContext<'_> {
                     ));
                 }
                 let outlook = match (acks, holders.len()) {
-                    // With acks=0, no acknowledgment carries an offset, so the remaining cases use acks=1. That setting guarantees
-                    // only that the leader has the record.
+                    // A send with acks=0 never receives an offset, so the remaining cases must be acks=1. An acks=1 acknowledgment
+                    // guarantees only that the leader has the record.
                     (Acks::All, _) => ". Every ISR member has the record, so no clean election can lose it.",
                     (_, 0 | 1) => ". If that replica fails now, the record will be lost.",
                     _ => ".",
