@@ -12,7 +12,7 @@ use crate::screen::theme::plain_signs;
 
 /// The maximum number of event lines between two guide stops.
 const LINES_BETWEEN: usize = 12;
-/// The maximum length of an answer, in bytes. The rest of a longer line is ignored.
+/// The maximum length of an answer, in bytes. Any input beyond this length is ignored.
 const ANSWER_BYTES: usize = 256;
 
 /// The number of questions, correct answers and skipped questions.

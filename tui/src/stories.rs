@@ -45,7 +45,7 @@ fn story(name: &str, text: &str) -> String {
     Scenario::read(text, name).map(|scenario| scenario.story).unwrap_or_default()
 }
 
-/// Returns the first sentence of a text.
+/// Returns the first sentence of a string.
 #[must_use]
 pub fn first_sentence(text: &str) -> &str {
     text.split_inclusive(". ").next().unwrap_or(text).trim_end()
@@ -58,7 +58,7 @@ pub fn suggestion(name: &str) -> String {
     // Suggest a name without its prefix only if that short name can be opened, which is not the case for museum scenarios.
     let bare =
         || names().filter_map(|name| name.split_once('-')).map(|(_, bare)| bare).filter(|bare| scenario::embedded(bare).is_some());
-    // A match on a whole word of a name is more reliable than a match on a few letters.
+    // Matching a whole word in a name is more reliable than matching a few letters.
     let with_word = bare().chain(names()).find(|known| known.split('-').any(|word| word == name));
     match with_word.or_else(|| nearest(name, names().chain(bare()))) {
         Some(meant) => format!("did you mean `{meant}`?"),

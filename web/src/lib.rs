@@ -4,8 +4,8 @@
 //! The caller allocates a buffer with [`room`], writes a request into it, calls [`answer`], and reads [`length`] bytes from the
 //! returned pointer.
 //!
-//! The exports need `unsafe(no_mangle)`, because two symbols with the same name would cause undefined behavior. The crate contains
-//! no other unsafe code.
+//! The exports use `no_mangle`, which is an unsafe attribute because two symbols with the same name would cause undefined behavior.
+//! The crate contains no other unsafe code.
 
 use std::cell::RefCell;
 use std::panic::set_hook;

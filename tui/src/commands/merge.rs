@@ -12,7 +12,7 @@ use super::explore::results::{of_batch, of_failure};
 use super::problem::Problem;
 use super::{ExitVerdict, output};
 
-/// The maximum number of missing seeds to list. Any further seeds are only counted.
+/// The maximum number of missing seeds to list. Seeds beyond this limit are counted but not listed.
 const LISTED_MAX: usize = 8;
 
 /// Combine the files written by `explore --results` on one or more machines, and report each kind of failure and any missing seeds.

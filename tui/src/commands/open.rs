@@ -1,8 +1,8 @@
 //! `tribunal open` serves the web page locally and opens it in a browser.
 //!
 //! The server is reachable only from this computer, and only its own page may request runs. The `Host` header of every request must
-//! match the server's address, which rejects other domain names that resolve to it. A request for a run must also have the page as
-//! its `Origin`.
+//! match the server's address. This check rejects other domain names that resolve to the same address. The `Origin` header of a
+//! request for a run must also match the page's origin.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read as _, Write as _};
@@ -31,7 +31,7 @@ use super::{ExitVerdict, output};
 const IDLE_MINUTES: u64 = 5;
 /// The path under which the book is served.
 const BOOK: &str = "book/";
-/// A script that keeps the server alive, so that a user can still run a chapter's scenarios after a long time spent reading.
+/// A script that keeps the server alive, so that a user who reads a chapter for a long time can still run its scenarios.
 const STAY: &str = "setInterval(() => fetch('/book/stay.js'), 60000);\n";
 const REQUEST_MAX: u64 = 2 << 20;
 /// The maximum number of tabs whose runs are kept in memory. An evicted tab has to reopen its run.
@@ -55,7 +55,8 @@ pub(crate) struct Open {
     /// Print the URL without opening a browser.
     #[arg(long)]
     no_browser: bool,
-    /// The public URL of the web page. The "Copy link" button uses this URL, because the local URL works only on this computer.
+    /// The public URL of the web page. The "Copy link" button uses the public URL, because the local URL works only on this
+    /// computer.
     #[arg(long, value_name = "URL", env = "TRIBUNAL_PAGE", value_parser = public_address)]
     public: Option<String>,
     /// Print the page's HTML instead of serving it. `web/build` uses this option.

@@ -210,7 +210,7 @@ pub(crate) fn open_trace(path: &Path) -> Result<RecordedRun, Problem> {
     Ok(RecordedRun { scenario: scenario_of(&trace)?, trace, outcome: None })
 }
 
-/// Loads a scenario by name, from a file or from a trace. For a trace, also returns the trace's seed.
+/// Loads a scenario by name, from a file or from a trace. If the source is a trace, its seed is returned too.
 pub(crate) fn find_with_seed(name: &str) -> Result<(Scenario, Option<u64>), Problem> {
     let path = Path::new(name);
     if is_trace(path) {
@@ -273,7 +273,7 @@ fn is_trace(path: &Path) -> bool {
     path.is_file() && (is_session_file(path) || !matches!(Trace::read(path), Err(TraceError::NotATrace { .. })))
 }
 
-/// Returns the embedded copy of a file that the book refers to by its repository path, so that the book's commands work outside the
+/// Returns the embedded copy of a file, given its path in the repository. This lets the book's commands work outside the
 /// repository. A file on disk takes precedence.
 pub(crate) fn built_in(path: &Path) -> Option<&'static [u8]> {
     tribunal::book::FILES.iter().find(|(name, _)| Path::new(name) == path && !path.exists()).map(|(_, bytes)| *bytes)
@@ -316,8 +316,8 @@ pub(crate) fn records(trace: &Trace, names: &Names, text: &str) -> Result<Vec<Re
     life::find(&trace.events, names, text).map_err(|error| Problem::new(format!("`--follow {text}`: {error}")))
 }
 
-/// Resolves a step number (`412` or `#412`) or a time (`1.284s`). A time selects the last key event whose displayed time is at or
-/// before it.
+/// Resolves a step number (`412` or `#412`) or a time (`1.284s`). A time resolves to the last key event whose displayed timestamp
+/// is no later than that time.
 pub(crate) fn step_of(trace: &Trace, text: &str) -> Result<Step, Problem> {
     find_step(trace, text, Event::is_beat).map_err(Problem::new)
 }

@@ -18,7 +18,8 @@ Commands to try first:
   tribunal museum                          replay well-known failures and their fixes
   tribunal explore storm --seeds 0..100    check every guarantee under random faults";
 
-/// Returns the getting-started text. The text follows the help and the scenario list, so that it stays visible in the terminal.
+/// Returns the getting-started text. This text is printed after the help and the scenario list, so that it stays visible in the
+/// terminal.
 pub(crate) fn ways_in() -> String {
     format!("{DOOR}\n\n{FIRST_STEPS}")
 }
@@ -49,7 +50,6 @@ fn choose() -> Result<ExitVerdict, Problem> {
             Watch::of(&choice.name).execute()?;
         }
     }
-    // Print the getting-started commands again, because they disappear when the scenario picker closes and the user still needs to
-    // type them.
+    // Print the getting-started commands again, because they disappear with the scenario picker before the user can type them.
     output::print(DOOR)
 }

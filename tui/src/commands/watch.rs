@@ -101,7 +101,7 @@ enum FrameForm {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ColourChoice {
-    /// As many colors as the terminal supports, or no colors if NO_COLOR is set.
+    /// Use as many colors as the terminal supports, or no colors if NO_COLOR is set.
     Auto,
     /// 24-bit colors.
     Always,
@@ -143,7 +143,7 @@ impl Watch {
         Self { options, frame, ..Self::of("") }
     }
 
-    /// Shows a session at its last step. If there is no terminal, prints that step as a single frame.
+    /// Shows a session at its last step. If there is no terminal, the last step is printed as a single frame.
     pub(crate) fn show_end(recorded: RecordedRun) -> Result<(), Problem> {
         let last = recorded.trace.last();
         let name = format!("{}.toml", recorded.scenario.name);
@@ -151,7 +151,7 @@ impl Watch {
         last.into_iter().for_each(|step| model.move_to(step));
         let watch = Self::of("");
         if std::io::stdout().is_terminal() && std::io::stdin().is_terminal() {
-            // The command shown in the frame works only after the session has been saved to this file.
+            // The command that the frame displays works only after the session has been saved to this file.
             model.notice = Some(format!("enter `save {name}` in the shell to save this run"));
             return watch.open(model);
         }

@@ -1,6 +1,6 @@
 //! Formats the contents of a disk as text, using the field names of `kafka-dump-log.sh`.
 //!
-//! Records in internal topics are always decoded. In contrast, Kafka's tool needs `--cluster-metadata-decoder` for the metadata
+//! The records of internal topics are always decoded. In contrast, Kafka's tool needs `--cluster-metadata-decoder` for the metadata
 //! log, `--offsets-decoder` for `__consumer_offsets` and `--transaction-log-decoder` for `__transaction_state`.
 
 mod transaction;

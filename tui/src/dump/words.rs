@@ -46,7 +46,7 @@ fn replace_word<'a>(word: &str, after: &'a str) -> (String, &'a str) {
     }
 }
 
-/// Returns the position of the parenthesis that closes the one opened just before `text`.
+/// Returns the position of the matching closing parenthesis, given that `text` starts just after an opening parenthesis.
 fn closing(text: &str) -> usize {
     let mut depth = 1_u32;
     let mut is_quoted = false;

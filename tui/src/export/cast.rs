@@ -26,7 +26,7 @@ const BEAT: Duration = Duration::from_millis(1_500);
 /// The display time of an election, a crash or a violated check.
 const TURNING_POINT: Duration = Duration::from_millis(3_500);
 
-/// Records one frame for each of the given steps. Elections, crashes and violated checks get a marker that a player can jump to.
+/// Captures one frame for each of the given steps. Elections, crashes and violated checks get a marker that a player can jump to.
 /// Returns an error only if the terminal writer fails, which cannot happen when writing to memory.
 pub fn cast(model: &mut Model, steps: &[Step], size: Size, look: Look) -> io::Result<String> {
     let mut recorder = CastRecorder::new(size, &model.recording.command)?;

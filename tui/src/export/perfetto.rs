@@ -1,5 +1,5 @@
-//! Exports a run as a trace for Perfetto (<https://ui.perfetto.dev>). Process states, partition leadership, requests and sends
-//! become slices, and faults appear above the processes.
+//! Exports a run as a trace for Perfetto (<https://ui.perfetto.dev>). Slices represent process states, partition leadership,
+//! requests and producer sends, and faults appear above the processes.
 //!
 //! The output uses Chrome's JSON trace format, which Perfetto can read. That format does not allow overlapping slices on one track,
 //! so concurrent calls are spread over several tracks with the same name. An arrow connects each request to the slice in which the

@@ -78,7 +78,7 @@ impl StudentText<'_> {
         }
     }
 
-    /// Relocates an error from the scenario parser to `span` in the student's file.
+    /// Makes a scenario parser error point to `span` in the student's file.
     fn moved(self, span: &Range<usize>, mistake: ScenarioError) -> ScenarioError {
         self.mistake(span, mistake.message, mistake.help.unwrap_or_default())
     }
@@ -235,7 +235,7 @@ fn settings(
     };
     let mut settings: Vec<(String, String)> = Vec::new();
     for entry in entries(given) {
-        // Stored answers may use the former name of a setting.
+        // An answer that was saved earlier may use the former name of a setting.
         if !exercise.may.set.contains(&tribunal::scenario::current_setting_name(entry.key)) {
             // Setting keys contain dots, so TOML parses an unquoted key as nested tables.
             let is_split = matches!(entry.value, DeValue::Table(_));

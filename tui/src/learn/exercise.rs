@@ -16,8 +16,8 @@ type File = (&'static str, &'static str, &'static str);
 /// The exercise files, in course order.
 const FILES: &[File] = include!(concat!(env!("OUT_DIR"), "/exercises.rs"));
 
-/// Earlier versions of exercises, which are kept because students still have answers to them. Each is named `ID.COURSE`, where
-/// `COURSE` is the last course version that used it (see [`Receipt::course`](super::receipt::Receipt::course)).
+/// Earlier versions of exercises, which are kept because students still have answers to them. Each file is named `ID.COURSE`, where
+/// `COURSE` is the last course version that used the file (see [`Receipt::course`](super::receipt::Receipt::course)).
 const EARLIER: &[File] = include!(concat!(env!("OUT_DIR"), "/earlier.rs"));
 
 /// The exercises in which the student builds an online shop (see [`shop`]).
@@ -52,7 +52,7 @@ pub struct Exercise {
     pub title: String,
     /// The estimated time in minutes for a student who has read the chapter.
     pub minutes: u32,
-    /// The per-student salt that selected the numbers in this exercise.
+    /// The student's salt, which determines the numbers in this exercise.
     #[serde(skip)]
     salt: Option<String>,
     /// The name of the built-in scenario that the answer modifies.
@@ -74,7 +74,7 @@ pub struct Exercise {
     /// generated from the library's source.
     #[serde(default)]
     pub starter: String,
-    /// Substrings that the grader's output must contain when it grades the unmodified starter file. Only tests use this field.
+    /// Substrings that must appear in the grader's output for the unmodified starter file. Only tests use this field.
     pub starter_fails: Vec<String>,
     /// Other answers that must fail, such as setting every value to its maximum.
     #[serde(default)]
@@ -96,7 +96,7 @@ pub struct LazyAnswer {
     pub says: String,
 }
 
-/// A function that a student writes in Rust. The harness that calls it is the file in `exercises/rust` with the same name as the
+/// A function that a student writes in Rust. The function's test harness is in `exercises/rust`, in a file named after the
 /// exercise.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
@@ -165,7 +165,7 @@ pub struct Goal {
     /// The value that the answer must report. The value is written in the query syntax of a scenario's guide, as in
     /// `lost records of orders-0`.
     pub says: Option<String>,
-    /// The record keys whose records must be processed in the order in which they were written.
+    /// The keys for which records must be processed in the order in which they were written.
     #[serde(default)]
     pub keys_in_order: Vec<String>,
     /// The maximum time, in milliseconds, that a producer can have pending records without receiving an acknowledgment.

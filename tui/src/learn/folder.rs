@@ -50,8 +50,8 @@ pub fn read(path: &Path) -> Result<String, UnreadableFile> {
     Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
 }
 
-/// Writes an exercise's starter file if the file does not exist. If the shop file already exists, appends the sections that it is
-/// missing. Returns whether anything was written.
+/// Writes an exercise's starter file if the file does not exist. If the shop file already exists, any missing sections are appended
+/// to it. Returns whether anything was written.
 pub fn start(folder: &Path, exercise: &Exercise) -> io::Result<bool> {
     if !folder.as_os_str().is_empty() {
         fs::create_dir_all(folder)?;

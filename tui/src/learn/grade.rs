@@ -20,15 +20,15 @@ use super::shop::Orders;
 use super::{rust, steps, wanted};
 use crate::files::quoted;
 
-/// The first seed for goals that use many seeds. All students share this seed, so a correct answer is correct for every student,
-/// and a teacher needs to grade it only once.
+/// The first seed for goals that use many seeds. All students share this seed, so the same answer always gets the same result and
+/// needs to be graded only once.
 pub const FIRST_SEED: u64 = 1;
 
 /// The number of seeds that are tried in addition to the scenario's own seed, so that an answer cannot pass by coincidence.
 const OTHER_SEEDS: u64 = 3;
 
-/// Returns the first seed for a salt, which is a word that gives each student different seeds. Two salts rarely have the same first
-/// seed.
+/// Returns the first seed for a salt. A salt is a word that gives each student different seeds. Two salts rarely have the same
+/// first seed.
 #[must_use]
 pub fn first_seed(salt: Option<&str>) -> u64 {
     // FNV-1a gives the same hash on every platform.
@@ -189,12 +189,12 @@ pub fn grade(exercise: &Exercise, answer: &StudentAnswer, first_seed: u64) -> Re
     Ok(Report { goals: exercise.goals.iter().map(judged).collect::<Result<_, ScenarioError>>()?, ..Report::default() })
 }
 
-/// Checks that the answer is minimal, meaning that lower setting values fail at least one other goal. The grader actually runs the
+/// Checks that the answer is minimal, meaning that lower setting values fail at least one other goal. The grader reruns the
 /// scenario with the lower values, so the exercise does not need to store the correct number.
 fn judge_smallest(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, by: u64, first_seed: u64) -> Judged {
     let lower = answer.lowered(by);
     let others = exercise.goals.iter().filter(|other| other.smallest_by.is_none());
-    // If Kafka would reject the lower settings, they count as failing a goal.
+    // Treat lower values that Kafka would reject as a failed goal.
     let mut reached =
         others.map(|other| judge_moments(exercise, other, &lower, first_seed).is_ok_and(|judged| judged.miss.is_none()));
     let miss = (lower != *answer && reached.all(|is_reached| is_reached)).then(|| {
@@ -314,8 +314,9 @@ pub(super) fn judge(
     Ok(judged(Some(miss), None))
 }
 
-/// Prepares a failing run for the terminal UI. The run's events are recorded if no command can reproduce the run. That is the case
-/// for the student's `shop.toml` and, when `is_own` is set, for a run that uses the student's function or a goal's additional TOML.
+/// Prepares a failing run for the terminal UI. The run's events are recorded if no command can reproduce the run. No command can
+/// reproduce a run of the student's `shop.toml`. The same applies if `is_own` is set, which means that the run uses the student's
+/// function or a goal's additional TOML.
 pub(super) fn recorded(exercise: &Exercise, run: RunSpec, is_own: bool, outcome: &Outcome) -> RunSpec {
     let Some(trace) = outcome.trace.as_ref().filter(|_| is_own || run.scenario.is_some()) else { return run };
     let story = format!("{}.trace", exercise.id);
@@ -463,8 +464,7 @@ fn value<'a>(goal: &Goal, scenario: &Scenario, outcome: &Outcome) -> Option<Foun
     goal.values.iter().enumerate().find_map(|(index, value)| {
         let answer = guide.moments.iter().find(|moment| moment.text == marker(index)).and_then(|moment| moment.question.as_ref());
         let Some(answer) = answer.map(|question| &question.answer) else {
-            // With these settings, the query refers to something that does not exist, such as a partition that the topic does not
-            // have.
+            // With these settings, the query refers to something that does not exist, such as a missing partition.
             let text = format!("the value \"{}\" does not exist with these settings", value.ask);
             return Some(FoundFault { text, rule: None, where_from: EvidenceSource::Value(Vec::new()) });
         };

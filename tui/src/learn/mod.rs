@@ -1,8 +1,8 @@
 //! The course exercises and their grader.
 //!
-//! An exercise is a file in `exercises/` that contains a task for one of the built-in scenarios and a list of goals. A student's
+//! An exercise is a file in `exercises/` that contains a list of goals and a task based on a built-in scenario. A student's
 //! answer is a short TOML file with settings, a seed or faults. The grader applies the answer to the scenario and runs it with one
-//! or more seeds. It then evaluates each goal against the run's checks, counters, guide queries and client wait times.
+//! or more seeds. The grader then evaluates each goal against the run's checks, counters, guide queries and client wait times.
 //!
 //! Some answers are instead a Rust function (see [`rust`]) or a complete scenario (see [`shop`]).
 //!

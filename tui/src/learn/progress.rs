@@ -70,13 +70,13 @@ impl CourseProgress {
         self.value("passed", id).is_some() && !self.is_missed(id)
     }
 
-    /// Returns whether an answer passed earlier but was then changed and failed its most recent grading.
+    /// Returns whether an answer that once passed has since been changed and now fails.
     #[must_use]
     pub fn is_missed(&self, id: &str) -> bool {
         self.value("missed", id).is_some()
     }
 
-    /// Records that an exercise has passed, and returns whether its status changed. The date of the first pass is preserved.
+    /// Marks an exercise as passed, and returns whether its status changed. The date of the first pass is preserved.
     pub fn pass(&mut self, id: &str, date: &str) -> bool {
         let is_new = !self.is_passed(id);
         self.remove("missed", id);
@@ -86,7 +86,7 @@ impl CourseProgress {
         is_new
     }
 
-    /// Records that a previously passing answer has failed. Returns whether the exercise had passed before.
+    /// Marks a previously passing answer as failed. Returns whether the exercise had passed before.
     pub fn miss(&mut self, id: &str, date: &str) -> bool {
         let was_passed = self.is_passed(id);
         if was_passed {

@@ -89,9 +89,9 @@ pub struct Receipts {
     pub left_out: Vec<PathBuf>,
 }
 
-/// The maximum directory depth to search. Learning management systems create one or two levels.
+/// The maximum directory depth to search. Learning management systems create one or two levels of subdirectories.
 const DEPTH_MAX: usize = 4;
-/// The maximum number of files to examine, which is more than any class submits.
+/// The maximum number of files to examine. No class submits this many files.
 const FILES_MAX: usize = 10_000;
 
 impl Receipts {
@@ -150,7 +150,7 @@ impl Receipts {
 fn student_of(path: &Path) -> Option<String> {
     let name = path.file_name()?.to_string_lossy().into_owned();
     let end = name.to_lowercase().find(".receipt").or_else(|| name.find('.')).unwrap_or(name.len());
-    // Lowercasing can change a string's length in bytes. If the index is then invalid, use the text before the first dot.
+    // Lowercasing can change a string's length in bytes. If that makes the index invalid, use the text before the first dot.
     Some(name.get(..end).or_else(|| name.split('.').next()).unwrap_or_default().to_owned())
 }
 

@@ -10,8 +10,8 @@ use tribunal::trace::{Trace, cause, life};
 use super::wanted;
 
 /// Returns the step that violated a check, preceded by the step that led to it. The earlier step can be the acknowledgment of a
-/// lost record or the commit of the offset from which a group resumed. Otherwise, it is the most recent cause that the terminal UI
-/// shows.
+/// lost record or the commit of the offset from which a group resumed. In other cases, the earlier step is the most recent cause
+/// that the terminal UI shows.
 pub(super) fn of_violation(trace: &Trace, check: &CheckResult) -> Vec<Step> {
     let Some(step) = check.step else { return Vec::new() };
     let named = check.earlier_step.filter(|earlier| *earlier < step);
@@ -59,8 +59,8 @@ pub(super) fn of_disorder(trace: &Trace, key: &str) -> Option<Vec<Step>> {
     None
 }
 
-/// The maximum number of counter increments for which steps are reported. If a counter increases more often, no single step is
-/// significant.
+/// The maximum number of counter increments for which steps are reported. If a counter exceeds this number of increments, no single
+/// step is significant.
 const RISES_MAX: usize = 50;
 
 /// Returns the steps to show when an expected event did not occur. These steps are the last faults or, if no fault was injected,

@@ -92,7 +92,8 @@ pub fn task(exercise: &Exercise, file: &str) -> String {
     text + &commands.map(|(command, what)| format!("  tribunal {command:<30} {what}\n")).concat()
 }
 
-/// Formats the message that follows a passed exercise. `next` is the next exercise that the student has not passed.
+/// Formats the message that is shown when the student passes an exercise. `next` is the next exercise that the student has not
+/// passed.
 #[must_use]
 pub fn after(next: Option<&Exercise>) -> String {
     match next {

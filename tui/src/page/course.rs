@@ -90,7 +90,7 @@ pub struct ExerciseTask {
 #[derive(Clone, Debug, Serialize)]
 pub struct Graded {
     pub is_passed: bool,
-    /// Each goal and whether the answer achieves it.
+    /// The goals, each with a flag that says whether the answer meets it.
     pub goals: Vec<(String, bool)>,
     /// The explanation of the first failed goal: the observed result, the rule and the relevant steps.
     pub miss: Vec<(&'static str, String)>,

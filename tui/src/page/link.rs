@@ -17,7 +17,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
 
-/// The options that may follow the scenario name in a link. All except the last two are options of `tribunal watch`.
+/// The options that may follow the scenario name in a link. All but the last two entries are also options of `tribunal watch`.
 const OPTIONS: [&str; 11] = ["seed", "set", "fault", "choose", "randomness", "at", "view", "partition", "follow", "moment", "toml"];
 /// The maximum decompressed size of a scenario in a link, in bytes. Without a limit, a few kilobytes could expand to gigabytes.
 const TEXT_MAX: u64 = 1 << 20;
@@ -151,7 +151,7 @@ fn long_fault(short: &str) -> String {
     out
 }
 
-/// Compresses a text and encodes it as URL-safe Base64.
+/// Compresses a string and encodes it as URL-safe Base64.
 #[must_use]
 pub fn packed(text: &str) -> String {
     let mut bytes = Vec::new();

@@ -1,4 +1,4 @@
-//! The browser front end of the terminal UI. JSON requests and replies take the place of a terminal's keys and cells.
+//! The browser front end of the terminal UI. JSON requests and replies take the place of terminal input and output.
 //!
 //! ```text
 //! page.js ── request ──▶ Page ── screen::update ──▶ Model ── screen::frame ──▶ rows of text ── reply ──▶ page.js
@@ -169,8 +169,8 @@ pub struct PageError {
     /// A suggestion for fixing the error.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub help: Option<String>,
-    /// The location of the error in the scenario text. The fields are the 1-based line number and the start and end offsets in
-    /// UTF-16 code units.
+    /// The location of the error in the scenario text. The fields are the 1-based line number, the start offset and the end offset.
+    /// Offsets are in UTF-16 code units.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[serde(rename = "place")]
     pub span: Option<(u32, usize, usize)>,
@@ -395,7 +395,8 @@ impl Page {
             link = link.with("moment", (index + 1).to_string());
         }
         let Some((name, text)) = self.file(model) else { return (link.to_string(), None) };
-        // A longer scenario cannot fit in a link even when compressed, so avoid compressing it at every step.
+        // A scenario above this size cannot fit in a link even when compressed, so skip the compression, which would run at every
+        // step.
         if text.len() <= 10 * LINK_MAX {
             let whole = link.clone().with("toml", packed(text)).to_string();
             if whole.len() <= LINK_MAX {

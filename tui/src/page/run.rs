@@ -1,4 +1,4 @@
-//! Runs the scenario in a link and opens the frame that the link selects.
+//! Runs the scenario that a link describes and opens the frame that the link selects.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub(super) const EVENTS_MAX: u64 = 500_000;
 /// The link options that determine the run. The other options select a frame of that run.
 const OF_RUN: [&str; 5] = ["seed", "set", "fault", "choose", "randomness"];
 
-/// The texts of scenarios that are not embedded, keyed by the names used in their links.
+/// The source text of each scenario that is not embedded, keyed by the name used in its link.
 pub type Texts = BTreeMap<String, String>;
 
 /// Opens a link. If the link contains a scenario, the scenario is added to `texts`.

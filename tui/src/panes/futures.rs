@@ -76,8 +76,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     pane.heading(0, "Futures", "");
     for (((from, end), recording), name) in sides.into_iter().zip(recordings).zip(&fork.names) {
         let style = if recording.result.is_good() { theme::text().fg(theme::GOOD) } else { theme::fault() };
-        // Keep the most informative part of the name, which is the end for a setting (its value) and the start for a fault (its
-        // action).
+        // Keep the most informative part of the name: a setting ends with its value, whereas a fault starts with its action.
         let cut = if name.contains('=') { short_name } else { shortened };
         pane.put(from, 0, &format!(" {} ", cut(name, end - from - 2)), style);
     }
@@ -139,7 +138,7 @@ impl DrawnFuture {
         let end = if row.is_in_both() { width - 1 } else { side.1 };
         let from = if index == 0 { sides[0].0 } else { side.0 };
         let mut lines = wrapped(&words, end - from - 2);
-        // The user is looking for differences, so limit a step that occurs in both runs to one line.
+        // If a step occurs in both runs, give it only one line, because the user is looking for differences.
         let most = if row.is_in_both() && !is_here { 1 } else { usize::try_from(ROWS).unwrap_or(1) };
         if lines.len() > most {
             lines.truncate(most);

@@ -16,7 +16,7 @@ use crate::screen::{Model, theme};
 /// The maximum number of rows for a notice.
 const NOTICE: u16 = 3;
 
-/// The screen area and the click targets that overlays add to.
+/// The screen area for overlays, and the list that collects their click targets.
 type Screen<'a> = (Rect, Option<&'a Targets>);
 
 /// Returns the footer area, which ends with the `keys` row. A long notice, such as the reason why a rerun failed, extends upward

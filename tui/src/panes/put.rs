@@ -98,7 +98,7 @@ impl<'a> Pane<'a> {
         (from..end).all(|x| self.cell(x, y).is_some_and(|cell| cell.symbol() == " "))
     }
 
-    /// Returns whether a cell is the space between two words, where a glyph would join the words together.
+    /// Returns whether a cell is the space between two words. A glyph drawn there would make the words run together.
     #[must_use]
     pub fn is_between_words(&mut self, x: i32, y: i32) -> bool {
         let is_letter = |cell: &mut ratatui_core::buffer::Cell| cell.symbol().chars().all(char::is_alphanumeric);
@@ -173,7 +173,7 @@ impl<'a> Pane<'a> {
     }
 }
 
-/// Returns the number of columns that [`Pane::put`] uses for a text.
+/// Returns the number of columns that [`Pane::put`] uses for a string.
 #[must_use]
 pub fn width(text: &str) -> i32 {
     i32::try_from(text.chars().count()).unwrap_or(i32::MAX)
@@ -242,7 +242,7 @@ pub fn short_time(us: u64) -> String {
     }
 }
 
-/// Wraps a text into lines of at most `most` columns, breaking at spaces where possible.
+/// Wraps text into lines of at most `most` columns, breaking at spaces where possible.
 #[must_use]
 pub fn wrapped(text: &str, most: i32) -> Vec<String> {
     let most = usize::try_from(most).unwrap_or(0).max(1);

@@ -27,7 +27,7 @@ pub enum ClickTarget {
     Covered,
 }
 
-/// The click targets of a frame. A later target covers an earlier one.
+/// The click targets of a frame. If targets overlap, the target that was added last is on top.
 #[derive(Debug, Default)]
 pub struct Targets(RefCell<Vec<(Rect, ClickTarget)>>);
 

@@ -31,7 +31,7 @@ fn command_row(model: &Model, columns: i32) -> CommandRow {
     }
 }
 
-/// Returns the command if the timeline's heading must show it. On a short screen the command may be truncated, but pressing `y`
+/// Returns the command if it belongs in the timeline's heading. On a short screen the command may be truncated, but pressing `y`
 /// always copies the whole command.
 #[must_use]
 pub fn for_timeline(model: &Model, columns: i32, has_own_rows: bool) -> Option<String> {

@@ -42,7 +42,7 @@ pub(super) fn request(live: &mut Live, command: &str, subject: &str, invalid: Er
 pub(super) fn topic(live: &mut Live, name: &str) -> Result<MetadataTopic, CommandError> {
     check_topic_name(name)?;
     let responses = request(live, &format!("describe-topic {name}"), name, ErrorCode::InvalidTopicException)?;
-    // Search from the last response, because the client resends a request after a retriable error.
+    // Search backward from the last response, because the client resends a request after a retriable error.
     let described = responses.into_iter().rev().find_map(|response| match response {
         Response::Metadata(metadata) => metadata.topics.into_iter().find(|topic| topic.name == name && topic.error.is_none()),
         _ => None,
@@ -91,8 +91,8 @@ pub(super) fn bounds(live: &mut Live, topic: &str) -> Result<TopicBounds, Comman
     Ok(TopicBounds { topic, partitions: offsets.into_iter().map(|(partition, offsets)| (partition, bounds(offsets))).collect() })
 }
 
-/// Returns the offset of the first record in each partition whose timestamp is `at` or later. Partitions without such a record are
-/// omitted.
+/// For each partition, returns the offset of the first record with a timestamp of `at` or later. Partitions without such a record
+/// are omitted.
 pub(super) fn offsets_for_time(
     live: &mut Live,
     topic: &str,

@@ -109,7 +109,7 @@ impl ClientConfig {
                     checked.push((key, value));
                 }
                 Lookup::Known | Lookup::TopicDefault(_) => {
-                    // Records are sent uncompressed, but Kafka's tool rejects an unknown codec.
+                    // The shell sends records uncompressed, but it rejects an unknown codec as Kafka's tool does.
                     if key == "compression.type" && !["none", "gzip", "snappy", "lz4", "zstd"].contains(&value.as_str()) {
                         return Err(invalid(&key, &value, "String must be one of: none, gzip, snappy, lz4, zstd"));
                     }

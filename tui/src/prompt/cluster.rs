@@ -18,7 +18,7 @@ pub(super) struct PromptCluster {
     pub(super) live: Live,
     /// The faults that stay active until a command ends them.
     pub(super) faults: Vec<ActiveFault>,
-    /// The topics that the shell knows to exist.
+    /// The existing topics that the shell knows about.
     pub(super) topics: Vec<String>,
     /// The consumer groups in which the shell has started consumers.
     pub(super) groups: Vec<String>,

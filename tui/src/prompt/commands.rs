@@ -328,7 +328,7 @@ pub(super) fn read(line: &str) -> Result<Option<ReadLine>, CommandError> {
         return read_tool(tool, &words::split(rest)?).map(Some);
     }
     let words = words::split(line)?;
-    // Commands that are copied from tutorials often start with a shell prompt.
+    // A command that is copied from a tutorial often starts with a shell prompt.
     let words = words.strip_prefix(&["$".to_owned()]).or_else(|| words.strip_prefix(&[">".to_owned()])).unwrap_or(&words);
     let Some((name, rest)) = words.split_first() else { return Ok(None) };
     if is_server_setup(words) {

@@ -329,8 +329,8 @@ fn missing_broker(error: CommandError, resource: &ConfigOwner, call: &str) -> Co
     error
 }
 
-/// Replaces an error's message with the reason why the first invalid configuration entry was rejected, if that reason can be
-/// determined from the entry alone.
+/// Replaces an error's message with the reason why the first invalid configuration entry was rejected. The message is kept if the
+/// entry alone does not reveal the reason.
 fn explained(error: CommandError, resource: &ConfigOwner, set: &[(String, String)]) -> CommandError {
     let error = missing_broker(error, resource, "incrementalAlterConfigs");
     let owner = resource.owner();

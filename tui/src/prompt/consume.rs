@@ -186,7 +186,7 @@ fn consume(cluster: &mut PromptCluster, request: &ConsumeRequest) -> Result<Stri
     });
     is_complete &= progress.error.is_none();
     let mut idle = None;
-    // Kafka's console consumer keeps printing new records and exits only when none has arrived for this timeout.
+    // Kafka's console consumer keeps printing new records and exits only if no record arrives within this timeout.
     while let Some(timeout) = request.idle_timeout.filter(|_| is_complete && idle.is_none() && progress.records.len() < max) {
         let count = progress.records.len();
         let has_more = live.run_for(timeout, |event| {
@@ -196,7 +196,7 @@ fn consume(cluster: &mut PromptCluster, request: &ConsumeRequest) -> Result<Stri
         idle = (!has_more).then_some(timeout);
     }
     live.stop_reader(&id, process, request.group.is_some()).map_err(invalid)?;
-    // The last poll may have returned more than `--max-messages`.
+    // The last poll may have returned more records than `--max-messages` allows.
     progress.records.truncate(max);
     let mut text = String::new();
     for (partition, record) in &progress.records {

@@ -66,7 +66,7 @@ pub(super) fn process_fault(kind: &'static str, options: &Options) -> Result<Lin
     LineAction::run(move |cluster| {
         let (live, names) = (&mut cluster.live, targets.join(", "));
         let is_restart = kind == "restart";
-        // Avoid recording a fault that would have no effect.
+        // Do not add a fault to the session if it would have no effect.
         if targets.iter().all(|name| live.is_named_up(name) == Some(is_restart)) {
             return Ok(format!("{names}: already {}", if is_restart { "up" } else { "down" }));
         }
@@ -260,7 +260,7 @@ fn lasting(fault: String, active: ActiveFault) -> Result<LineAction, CommandErro
 }
 
 impl ActiveFault {
-    /// Records the details that are known once the fault has fired: its number and the processes that its roles matched.
+    /// Stores the details that are known once the fault has fired: its number and the processes that its roles matched.
     fn struck(mut self, live: &Live, struck: &Struck) -> Self {
         self.number = struck.number;
         let mut matched = struck.matched.iter();

@@ -86,7 +86,7 @@ enum ResetTarget {
     Shift(i64),
     /// The first record at or after this timestamp.
     Time(Timestamp),
-    /// The first record whose timestamp is no older than this duration.
+    /// The first record whose age is at most this duration.
     Before(Duration),
 }
 
@@ -132,8 +132,8 @@ impl Reset {
     }
 }
 
-/// Parses a timestamp such as `2026-01-01T00:00:01.500`. The timestamp is in UTC unless it ends with an offset such as `+02:00`,
-/// and it may end with `Z`. The time of day, the seconds and the fractional seconds are optional.
+/// Parses a timestamp such as `2026-01-01T00:00:01.500`. The timestamp may end with `Z` or with an offset such as `+02:00`, and it
+/// defaults to UTC. The time of day, the seconds and the fractional seconds are optional.
 fn datetime(text: &str) -> Result<Timestamp, CommandError> {
     let wrong =
         || CommandError::invalid(format!("invalid timestamp `{text}`: expected a value such as 2026-01-01T00:00:01.500 (UTC)"));

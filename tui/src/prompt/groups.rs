@@ -1,5 +1,5 @@
 //! `groups` and `kafka-consumer-groups.sh`: lists, describes and deletes consumer groups. The `group_offsets` module resets and
-//! deletes their offsets.
+//! deletes committed offsets.
 //!
 //! Kafka differs: Kafka's tool can reset or delete the offsets of several groups in one call, but the shell accepts only one group
 //! per command.
@@ -62,7 +62,7 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     unsupported: "export from-file validate-regex",
 };
 
-/// The actions that each option is valid with. Kafka's tool rejects the option with any other action.
+/// The actions that each option is valid with. Kafka's tool rejects all other combinations of option and action.
 const VALID_WITH: [(&str, &[&str]); 3] = [
     ("group", &["describe", "delete", "reset-offsets", "delete-offsets"]),
     ("all-groups", &["describe", "delete", "reset-offsets"]),
@@ -140,7 +140,7 @@ fn one_group(options: &Options) -> Result<String, CommandError> {
     }
 }
 
-/// Returns an option's value as a list. An option without a value gives an empty list.
+/// Returns an option's value as a list. If the option has no value, the list is empty.
 fn word_list(options: &Options, name: &str) -> Option<Vec<String>> {
     options.get(name).map(|list| split_list(list).into_iter().map(str::to_owned).collect())
 }

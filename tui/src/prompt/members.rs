@@ -22,8 +22,8 @@ use super::options::{AllowedOptions, Options};
 
 /// The time limit for a new member to receive its assignment. The rebalance has to wait for the other members' next heartbeats.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
-/// The time that background consumers keep running after each command. A newly acknowledged record reaches them within a few
-/// milliseconds.
+/// The time for which background consumers keep running after each command. A newly acknowledged record reaches these consumers
+/// within a few milliseconds.
 const MOMENT: Duration = Duration::from_millis(100);
 
 pub(super) const OPTIONS: AllowedOptions =

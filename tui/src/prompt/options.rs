@@ -101,8 +101,8 @@ pub(super) struct Options {
 }
 
 impl Options {
-    /// Parses the arguments. Returns an error if an option is unknown, unsupported, missing its value or repeated when it must not
-    /// be.
+    /// Parses the arguments. Returns an error if an option is unknown, is unsupported or lacks its value, or if a single-use option
+    /// is repeated.
     pub(super) fn read(words: &[String], allowed: &AllowedOptions) -> Result<Self, CommandError> {
         let background = words.strip_suffix(&["&".to_owned()]);
         let mut options = Self { in_background: background.is_some(), ..Self::default() };

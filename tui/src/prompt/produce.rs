@@ -1,4 +1,4 @@
-//! `produce` and `kafka-console-producer.sh`: sends one record, or one record for each following input line.
+//! `produce` and `kafka-console-producer.sh`: sends either a single record or each subsequent input line as a record.
 //!
 //! Kafka differs: the shell's console producer waits for each record's result, so it does not batch. Kafka's console producer
 //! batches records, with a default `linger.ms` of one second.
@@ -144,7 +144,7 @@ pub(super) fn send(
     config: &[(String, String)],
 ) -> Result<StoredRecord, CommandError> {
     let topic = &record.topic;
-    // Even a failed command leaves behind a producer that requests the topic's metadata.
+    // Even if the command fails, its producer keeps running and requests the topic's metadata.
     remember(&mut cluster.produced, topic);
     admin::check_topic_name(topic)?;
     let is_known = cluster.topics.contains(topic);
@@ -186,7 +186,7 @@ pub(super) fn send(
             return Err(CommandError::new(code, wrong));
         }
         Sent::Refused(code) => {
-            // The topic may have been created although the record was rejected.
+            // The topic may have been created even though the record was rejected.
             let is_new = !exists && admin::topic(live, topic).is_ok();
             let note = if is_new { creation_note(live, topic) + "\n" } else { String::new() };
             return Err(CommandError::from_code(code, topic).after(&note));

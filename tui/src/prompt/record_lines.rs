@@ -148,7 +148,7 @@ impl ProducerInput {
             // empty line ends the input instead.
             None if line.is_empty() => return InputLine::End,
             // Tutorials stop the producer with Ctrl-C or Ctrl-D before they run the next tool. A script cannot contain these
-            // keystrokes, so a call to a tool ends the input.
+            // keystrokes, so a line that invokes a tool ends the input.
             None if commands::find_tool(line).is_some() => return InputLine::Command,
             _ => {}
         }
@@ -174,7 +174,7 @@ impl ProducerInput {
         self.is_skipping = true;
     }
 
-    /// Counts a line that is not valid text as skipped.
+    /// Skips and counts a line that is not valid text.
     pub(super) fn skip_line(&mut self) {
         self.lines += 1;
         self.skipped += 1;

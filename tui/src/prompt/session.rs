@@ -130,7 +130,7 @@ impl PromptSession {
         let delay = delays::reason(live, isr, begun, &news);
         // Do not add explanations to the output of Kafka's tools, which must match the real tools.
         let delay = if is_wait(line) || find_tool(line).is_some() { String::new() } else { delay };
-        // Do not run the background consumers during a producer's input, because that would add a delay to every line.
+        // Do not run the background consumers while a producer is reading input, because that would add a delay to every line.
         let followed = if self.input.is_none() { members::follow(&mut self.cluster, news) } else { String::new() };
         let halts = self.cluster.take_halts();
         let parts = [halts.as_str(), &reply.text, &delay, &followed].map(str::trim_end);
@@ -165,7 +165,7 @@ impl PromptSession {
         }
     }
 
-    /// Rejects a line that is too long or is not valid text. During a producer's input, the line counts as not sent.
+    /// Rejects a line that is too long or is not valid text. If the line was input for a producer, it is counted as unsent.
     pub fn reject_line(&mut self, why: &str) -> LineReply {
         if let Some(input) = &mut self.input {
             input.skip_line();
@@ -205,8 +205,8 @@ impl PromptSession {
         self.cluster.interrupt_flag()
     }
 
-    /// Clears any interrupt that arrived after the last command finished. Call this method before reading the next line. A later
-    /// interrupt applies to that line's command, even if the command has not started yet.
+    /// Clears any interrupt that arrived after the last command finished. Call this method before reading the next line. Any
+    /// interrupt after this call applies to the next command, even if that command has not started yet.
     pub fn forget_interrupt(&self) {
         self.cluster.take_interrupt();
     }

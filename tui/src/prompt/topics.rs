@@ -1,6 +1,7 @@
 //! `topics` and `kafka-topics.sh`: creates, describes, lists, alters and deletes topics.
 //!
-//! Kafka differs: in the shell, the partition count and the replication factor default to 1 instead of the brokers' settings.
+//! Kafka differs: in the shell, the partition count and the replication factor default to 1 rather than to the values in the broker
+//! configuration.
 
 use tribunal::config::Owner;
 use tribunal::error::ErrorCode;
@@ -67,7 +68,7 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     ..AllowedOptions::NONE
 };
 
-/// The actions that each option is valid with. Kafka's tool rejects the option with any other action.
+/// The actions that each option is valid with. Kafka's tool rejects all other combinations of option and action.
 const VALID_WITH: [(&str, &[&str]); 11] = [
     ("partitions", &["create", "alter"]),
     ("replication-factor", &["create"]),

@@ -31,7 +31,7 @@ pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
     }
 }
 
-/// Returns the action that commits or aborts the transaction of this session's producer with the transactional ID `id`.
+/// Returns the action that commits or aborts a transaction. `id` is the transactional ID of one of this session's producers.
 fn end(id: &str, call: TransactionCall) -> Result<LineAction, CommandError> {
     let id = id.to_owned();
     LineAction::run(move |cluster| {
@@ -196,7 +196,7 @@ fn list(live: &mut Live, filter: &TransactionFilter) -> Result<String, CommandEr
         }
         // A transactional ID can expire between the two requests.
         let Ok((coordinator, facts)) = admin::transaction(live, &id) else { continue };
-        // Kafka measures the time since the last transaction with this transactional ID started, even if that transaction has
+        // Kafka measures the duration from the start of this transactional ID's last transaction, even if that transaction has
         // ended. If the ID has never been used for a transaction, the start time is -1.
         if filter.duration.is_some_and(|least| now.0 - facts.started.unwrap_or(Timestamp::NONE).0 <= least) {
             continue;
@@ -310,7 +310,7 @@ struct SearchScope {
     broker: Option<BrokerId>,
     topic: Option<String>,
     partition: Option<PartitionIndex>,
-    /// The maximum transaction timeout in milliseconds. A transaction that has been open for longer may be hanging.
+    /// The maximum transaction timeout in milliseconds. A transaction that stays open beyond this timeout may be hanging.
     longest: i64,
 }
 
@@ -344,8 +344,8 @@ impl SearchScope {
     }
 }
 
-/// Prints the transactions that have been open in a partition for longer than the maximum timeout and are unknown to their
-/// coordinator.
+/// Prints the hanging transactions. A transaction is hanging if it has been open in a partition for longer than the maximum timeout
+/// and is unknown to its coordinator.
 fn find_hanging(live: &mut Live, scope: &SearchScope) -> Result<String, CommandError> {
     let mut table = AlignedTable::new(&[
         "Topic",

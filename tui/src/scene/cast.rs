@@ -151,7 +151,7 @@ impl Cast {
     }
 }
 
-/// Returns the brokers to show, the indexes of the shown brokers that host a replica, and the total number of replicas.
+/// Returns the brokers to show, the indexes of those that host a replica, and the total number of replicas.
 fn brokers(events: &[Event], partition: TopicPartition, lives: &[&Life]) -> (Vec<ProcessId>, BTreeSet<usize>, usize) {
     let is_replica = |event: &&Event| {
         matches!(&event.fact,
@@ -190,8 +190,8 @@ pub(super) fn readers(survey: &Survey, partition: TopicPartition, lives: &[&Life
     readers
 }
 
-/// Returns the offsets at which the animated records are stored. Later offsets fill the remaining slots only if no record is ever
-/// written there, so that a slot that looks empty really is empty.
+/// Returns the offsets at which the animated records are stored. The remaining slots show later offsets only if those offsets are
+/// never written to. An empty slot therefore never hides a record.
 fn offsets(survey: &Survey, main: &Life, lives: &[&Life]) -> Vec<Offset> {
     let mut offsets = distinct([main].iter().chain(lives).flat_map(|life| &life.stored).map(|(_, offset, _)| *offset));
     offsets.truncate(SLOTS);

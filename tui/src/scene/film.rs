@@ -16,11 +16,10 @@ use super::targets::links;
 /// The time for which the final frame is held before the animation loops, in milliseconds.
 const HOLD: i64 = 3_000;
 const FADE: i64 = 250;
-/// The heights that a standalone SVG file reserves above the drawing (for the caption) and below the drawing (for the note about
-/// omitted details).
+/// The space that a standalone SVG file reserves for the caption above the drawing and for the note about omitted details below it.
 const ABOVE: i64 = 60;
 const BELOW: i64 = 26;
-/// The duration and the distance of a record's fall when the record is removed from a log.
+/// The duration and distance of the falling motion that shows a record being removed from a log.
 const FALL: (i64, i64) = (650, 46);
 /// The size of a moving record, as a percentage of its normal size.
 const GROWN: i64 = 125;

@@ -70,7 +70,7 @@ pub struct Focus {
     /// The records, in the order in which they are sent.
     records: Vec<Digest>,
     followed: usize,
-    /// The consumers of the records, which are stored here so that two compared runs show the same boxes.
+    /// The consumers of the records. Storing the consumers here ensures that both runs in a comparison show the same boxes.
     readers: Vec<ProcessId>,
     /// The names of all topics that are written to during the run.
     pub topics: Vec<String>,
@@ -113,7 +113,7 @@ pub struct Scene {
 pub enum NoScene {
     /// No client writes to the selected topic or partition.
     NoRecord,
-    /// No client's record was written at the selected offset.
+    /// No client wrote a record at the selected offset.
     NoOffset(Offset),
 }
 

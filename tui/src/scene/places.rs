@@ -81,7 +81,7 @@ const TALL: Places = Places {
     brokers: [Area::new(7, 110, 162, 112), Area::new(106, 272, 162, 112), Area::new(205, 110, 162, 112)],
 };
 
-/// The vertical layout for one of two compared runs.
+/// The vertical layout for each run in a comparison.
 const HALF: Places = Places {
     is_small: false,
     size: (610, 532),

@@ -10,7 +10,7 @@ use super::moment::{Act, BREATH, FLIGHT, Flying, Link, Moment, MomentKind, Node,
 /// A caption is shown for at least `PAUSE` milliseconds plus `LETTER` milliseconds per character.
 const PAUSE: i64 = 500;
 const LETTER: i64 = 50;
-/// The largest time difference at which faults or elections in two compared runs are treated as the same step.
+/// When two runs are compared, their faults or elections are treated as the same step if they are at most this far apart in time.
 const SAME: Duration = Duration::from_millis(100);
 /// The end time of an element that is never hidden.
 const ALWAYS: i64 = i64::MAX;

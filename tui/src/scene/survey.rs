@@ -25,7 +25,8 @@ pub(super) struct Life {
     pub(super) sends: usize,
     answered: Option<Instant>,
     is_refused: bool,
-    /// The appends of this record by a leader, in order. Each entry includes the offset and the ID of the idempotent producer.
+    /// One entry for each time that a leader appended this record, in order. Each entry includes the offset and the ID of the
+    /// idempotent producer.
     pub(super) stored: Vec<(ProcessId, Offset, Option<ProducerId>)>,
     /// The logs that contain the record at the end of the run, or that contained it until it was deleted intentionally.
     holders: BTreeSet<(ProcessId, Offset)>,
@@ -57,7 +58,7 @@ pub(super) struct Survey {
     /// The consumers that report when they have processed a record.
     pub(super) workers: BTreeSet<ProcessId>,
     committed: BTreeMap<(GroupId, TopicPartition), Offset>,
-    /// The pairs of a partition and a consumer that polls it, ordered by the time of the first poll.
+    /// Each partition paired with each consumer that polls it, ordered by the time of the first poll.
     pub(super) polls: Vec<(TopicPartition, ProcessId)>,
     first_fault: Option<Instant>,
 }
@@ -175,8 +176,8 @@ impl Survey {
         })
     }
 
-    /// Returns `None` if the record at `offset` is not part of a transaction. Otherwise, the inner value is whether the transaction
-    /// commits, or `None` if the transaction never ends.
+    /// Returns `None` if the record at `offset` is not part of a transaction. Otherwise, the inner value says whether the
+    /// transaction commits, and is `None` if the transaction never ends.
     pub(super) fn transaction(&self, life: &Life, offset: Offset) -> Option<Option<bool>> {
         self.transaction_at(life, offset).map(|transaction| transaction.end.map(|(_, is_committed)| is_committed))
     }
@@ -190,8 +191,8 @@ impl Survey {
         !life.stored.is_empty() && life.stored.iter().all(|(_, offset, _)| self.transaction(life, *offset) == Some(Some(false)))
     }
 
-    /// Returns the members of `reader`'s consumer group that processed a record. A member is repeated if it processed the record
-    /// more than once.
+    /// Returns the members of `reader`'s consumer group that processed a record. A member is listed more than once if it processed
+    /// the record more than once.
     pub(super) fn handlers(&self, life: &Life, reader: ProcessId) -> Vec<ProcessId> {
         let group = self.groups.get(&reader);
         let is_fellow = |other: &ProcessId| *other == reader || (group.is_some() && self.groups.get(other) == group);
@@ -269,7 +270,7 @@ pub(super) struct Removal {
 pub(super) enum Removed {
     /// The log is truncated to this offset.
     Truncated(Offset, TruncationReason),
-    /// The records from this offset onward are lost with all or part of the disk.
+    /// The records from this offset onward are lost because all or part of the disk is lost.
     Destroyed(Offset),
     /// The log start offset advances to this offset.
     Expired(Offset),

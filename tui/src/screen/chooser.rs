@@ -29,7 +29,7 @@ const NAME: i32 = 18;
 enum ListRow<'a> {
     Blank,
     Heading(&'a StoryGroup),
-    /// A scenario with its index across all groups.
+    /// A scenario and its index in the combined list of all groups.
     Story(usize, &'a Choice),
 }
 

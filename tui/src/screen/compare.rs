@@ -12,8 +12,8 @@ use tribunal::trace::narration::label;
 
 use super::{Model, Recording};
 
-/// Equal steps in two runs match if their times differ by at most `1 / SHIFT` of the run's duration. The tolerance is needed
-/// because changing a setting or a fault delays later events by a few milliseconds.
+/// A step matches an equivalent step in the other run if their times differ by at most `1 / SHIFT` of the run's duration. The
+/// tolerance is needed because changing a setting or a fault delays later events by a few milliseconds.
 const SHIFT: u64 = 100;
 
 /// A step that occurs in one run, or a pair of matching steps from both runs.
@@ -39,7 +39,8 @@ pub struct RunComparison {
 }
 
 impl RunComparison {
-    /// Returns whether the runs differ in any visible step. If they do not, they can differ only in routine events and timing.
+    /// Returns whether the runs differ in any visible step. Runs with no visible difference can still differ in routine events and
+    /// timing.
     #[must_use]
     pub fn has_difference(&self) -> bool {
         self.rows.get(self.first).is_some_and(|row| !row.is_in_both())

@@ -81,7 +81,7 @@ impl Model {
         Ok(())
     }
 
-    /// Shows this run next to `original`, which has fewer changes.
+    /// Shows this run next to `original`, which is the same run with fewer changes applied.
     #[must_use]
     pub fn compared_with(mut self, original: Arc<Recording>) -> Self {
         let undo = Undo { recording: Arc::clone(&original), fork: None, cursor: None };

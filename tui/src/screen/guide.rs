@@ -73,8 +73,8 @@ impl Model {
     }
 
     pub(super) fn next_moment(&mut self) {
-        // Showing both runs would reveal the answers. Different settings produce different answers, so the guide continues with
-        // only the modified run.
+        // Showing both runs would reveal the answers. Changing a setting changes the answers, so the guide continues with the
+        // modified run only.
         if !self.keep_settings() {
             self.notice = Some("the guide does not cover the faults that you added; press u to undo them".to_owned());
             return;

@@ -20,7 +20,8 @@ pub const SIZE_MIN: (u16, u16) = (60, 16);
 /// The minimum height to which the explanation pane shrinks to make room for a view. These rows hold the heading, the event, its
 /// cause and the next event.
 const STORY_ROWS_KEPT: u16 = 5;
-/// The minimum height of the event list. Fewer rows would hold only a heading and one event, so the view keeps those rows instead.
+/// The minimum height of the event list. A shorter list would hold only a heading and one event, so the space goes to the view
+/// instead.
 const EVENT_ROWS_MIN: u16 = 3;
 /// The height of the footer.
 const KEY_ROWS: u16 = 1;
@@ -59,8 +60,8 @@ pub fn areas(area: Rect, title: u16, wants: impl FnOnce(u16) -> BodyRows) -> Opt
     if area.width < SIZE_MIN.0 || area.height < SIZE_MIN.1 {
         return None;
     }
-    // The view has priority. It gets at least 8 rows at any height, and on a standard 24-row terminal it gets the 13 rows that
-    // three replicas need.
+    // The view has priority. The view always gets at least 8 rows. On a standard 24-row terminal, the view gets 13 rows, which is
+    // enough for three replicas.
     let mut story = match area.height {
         ..20 => 3,
         20..24 => 4,

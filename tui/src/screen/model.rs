@@ -1,8 +1,8 @@
 //! The state of the terminal UI, which consists of the recording, the cursor and the display options.
 //!
-//! Invariant: `view` and `story` describe the step at `cursor`, and `before` describes the previous key event. The view at a fault
-//! includes the links that the fault takes down. `other` holds a second run if and only if `fork` is set, and that run is
-//! positioned at the same time.
+//! Invariant: `view` and `story` describe the step at `cursor`, and `before` describes the previous key event. When the cursor is
+//! on a fault, the view already shows the link failures that the fault causes. `other` holds a second run if and only if `fork` is
+//! set, and that run is positioned at the same time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -52,7 +52,7 @@ pub struct Model {
     pub span: u32,
     /// The event kind that the `[` and `]` keys jump to when no search is active.
     pub kind: Kind,
-    /// The search text whose matches the `[` and `]` keys jump to.
+    /// The search text. The `[` and `]` keys jump between its matches.
     pub searched: Option<String>,
     pub zoom: Zoom,
     /// Whether the Cluster view shows epochs, metadata images and latencies.
@@ -61,7 +61,7 @@ pub struct Model {
     pub with_routine: bool,
     /// The user's scroll position in the log, or `None` if the visible offsets follow the cursor.
     pub hand: Option<ManualWindow>,
-    /// The record whose history the arrow keys step through.
+    /// The record that the user is following. The arrow keys step through its history.
     pub followed: Option<FollowedRecord>,
     /// The user's changes and the original run.
     pub fork: Option<Arc<Fork>>,
@@ -71,7 +71,7 @@ pub struct Model {
     pub compared: usize,
     /// The original run and its cursor position, if a shrunk run is being shown.
     pub(super) larger: Option<(Arc<Recording>, Step)>,
-    /// The fraction of reruns with different random choices that still fail, at several points in the run.
+    /// The fraction of reruns that still fail when the random choices change, measured at several points in the run.
     pub doom: Option<Arc<Doom>>,
     /// A side effect that the terminal must perform on behalf of the model.
     pub effect: Option<ScreenEffect>,
@@ -282,7 +282,7 @@ impl Model {
         }
     }
 
-    /// If the logs are still empty at the position where the UI opens, advances that position to the first appended record. The
+    /// Advances the UI's opening position to the first appended record if the logs would otherwise be empty. The
     /// first frame then shows some activity.
     pub fn open_at_first_record(&mut self) {
         let is_record = |event: &&Event| matches!(event.fact, Fact::Log(LogFact::RecordsAppended { .. })) && event.is_beat();
@@ -354,7 +354,7 @@ impl Model {
         self.cursor = step;
     }
 
-    /// Moves to a step (`412`, `#412`) or a time (`1.284s`, `1284ms`). Returns `false` if the text is neither.
+    /// Moves to a step (`412`, `#412`) or a time (`1.284s`, `1284ms`). Returns `false` if the text is neither a step nor a time.
     pub fn move_to_text(&mut self, text: &str) -> bool {
         match read_position(text) {
             Some(RunPosition::Step(step)) => self.move_to(step),

@@ -40,7 +40,8 @@ impl Recording {
         Self { about: scenario.story.clone(), scenario: Some(Arc::new(scenario)), guide, remedies, ..recording }
     }
 
-    /// Returns the recording truncated at `step`, with no information about later events. Only the timeline keeps its full length.
+    /// Returns the recording truncated at `step`, with no information about later events. The timeline, however, still spans the
+    /// whole run.
     #[must_use]
     pub fn until(&self, step: Step) -> Self {
         let until = self.events().partition_point(|event: &Event| event.step <= step);

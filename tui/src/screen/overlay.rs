@@ -131,7 +131,8 @@ fn accept(model: &mut Model) {
     }
 }
 
-/// Shows the run with a change next to the original run. Returns the reason as an error if no different run can be produced.
+/// Applies a change and shows the resulting run next to the original run. Returns the reason as an error if no different run can be
+/// produced.
 fn try_out(model: &mut Model, change: &Change) -> Result<(), String> {
     let is_second = model.fork.is_some();
     model.fork(change)?;

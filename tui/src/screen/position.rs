@@ -38,8 +38,8 @@ pub fn read_position(text: &str) -> Option<RunPosition> {
     Some(RunPosition::Time(Instant(us)))
 }
 
-/// Resolves a position to a step. A time resolves to the last event up to that time that satisfies `is_wanted`. Returns an error
-/// message if the text is invalid or the step does not exist.
+/// Resolves a position to a step. A time resolves to the last event that satisfies `is_wanted` and occurs no later than that time.
+/// Returns an error message if the text is invalid or the step does not exist.
 pub fn find_step(trace: &Trace, text: &str, is_wanted: fn(&Event) -> bool) -> Result<Step, String> {
     let last = trace.last().ok_or("the trace contains no events")?;
     let time = match read_position(text) {

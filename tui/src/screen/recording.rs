@@ -67,7 +67,7 @@ pub struct RecordedPartition {
     pub key_prefix: String,
 }
 
-/// The maximum number of rows and columns that a partition's consumers need at any point in the run.
+/// The maximum number of rows and columns needed to draw a partition's consumers at any point in the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Room {
     pub rows: usize,
@@ -128,7 +128,7 @@ pub struct Recording {
     /// The settings that would have prevented the run's violation, if any.
     pub remedies: Remedies,
     pub marks: Vec<TimelineMark>,
-    /// The index of where each message was delivered or lost, and of which messages are important.
+    /// An index that stores where each message was delivered or lost, and which messages are important.
     pub messages: MessageIndex,
     /// The description of the run, which is shown at its first step.
     pub about: String,
@@ -153,7 +153,7 @@ impl Recording {
         let names = trace.names();
         let course = Course::of(&trace.events);
         let mut beats = find::beats(&trace.events);
-        // A step that violates a check is always a key event. The steps of the other problems are already key events.
+        // A step that violates a check is always a key event. All other problems occur at steps that are already key events.
         beats.extend(findings.iter().filter(|finding| finding.is_violation()).filter_map(|finding| finding.step));
         beats.sort_unstable();
         beats.dedup();
@@ -238,8 +238,8 @@ impl Recording {
         self.end
     }
 
-    /// Returns the last step in the series of link failures or repairs that directly follows `step`, or `step` itself if there is
-    /// no such series. The user sees a fault and its link changes as one event, so the view at the fault must already include those
+    /// If a series of link failures or repairs directly follows `step`, returns the last step of that series. Otherwise, returns
+    /// `step`. The user sees a fault and its link changes as one event, so the view at the fault must already include those
     /// changes.
     #[must_use]
     pub fn with_links(&self, step: Step) -> Step {

@@ -19,7 +19,7 @@ pub struct Judgement {
     pub checks: Vec<CheckResult>,
     /// The client summary, or `None` if no summary was recorded.
     pub account: Option<Account>,
-    /// The number of duplicate records that were stored in addition to the records that the applications sent.
+    /// The number of duplicate records that were stored, not counting the originals.
     pub stored_again: u64,
 }
 

@@ -1,5 +1,5 @@
 //! Text search over events and records. If the search text is a record key, the search matches that record. For example, `E` finds
-//! the steps of the record with key `E` instead of every word that contains the letter.
+//! the steps of the record with key `E` instead of every word that contains that letter.
 
 use tribunal::event::{ClientFact, Event, Fact, SentRecord};
 use tribunal::ids::Step;

@@ -192,7 +192,7 @@ impl Model {
     }
 }
 
-/// Adds a change to the list, unless the change is already listed, is already in effect, is invalid or would have no effect.
+/// Adds a change to the list. The change is skipped if it is invalid, ineffective, already listed or already applied.
 fn add(all: &mut Vec<Change>, scenario: &Scenario, settings: &[(String, String)], reason: Option<&str>) {
     let in_force = |(key, wanted): &(String, String)| value(scenario, key).as_ref() == Some(wanted);
     let argument = Argument::Settings(settings.to_vec());

@@ -61,7 +61,7 @@ fn turn(model: &mut Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>
             last = now;
         } else {
             is_stale |= take(model, terminal.size()?.into())?;
-            // Time spent paused does not count as playback time.
+            // Playback time does not advance while playback is paused.
             last = std::time::Instant::now();
         }
         // Handle all pending input before the next frame so that holding a key or dragging the mouse does not cause lag.
@@ -157,7 +157,7 @@ pub(super) fn key(event: KeyEvent) -> Option<PressedKey> {
     Some(if event.modifiers.contains(KeyModifiers::SHIFT) { PressedKey::Shift(code) } else { PressedKey::Code(code) })
 }
 
-/// Handles a mouse event. The wheel steps through key events, and a click on the timeline jumps to that time.
+/// Handles a mouse event. The mouse wheel steps through key events, and a click on the timeline jumps to that time.
 fn point(model: &mut Model, area: Rect, mouse: MouseEvent) -> bool {
     match mouse.kind {
         MouseEventKind::ScrollDown => update(model, ScreenMessage::BeatForward),
@@ -243,7 +243,7 @@ fn watch_signals() -> io::Result<signal_hook::iterator::Handle> {
     Ok(handle)
 }
 
-/// Restores the terminal. Every step runs even if an earlier step fails.
+/// Restores the terminal. Run every cleanup operation, even if an earlier operation fails.
 fn leave() {
     let _ = execute!(stdout(), DisableMouseCapture, DisableBracketedPaste, EndSynchronizedUpdate);
     let _ = execute!(stdout(), terminal::LeaveAlternateScreen, cursor::Show);

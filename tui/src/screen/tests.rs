@@ -1,4 +1,5 @@
-//! Tests the whole terminal UI with snapshots of a lost acknowledged record, many screen sizes and random key presses.
+//! Tests the whole terminal UI with many screen sizes, random key presses, and snapshots of a run that loses an acknowledged
+//! record.
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
 use std::sync::{Arc, LazyLock};
@@ -237,7 +238,7 @@ proptest! {
     }
 }
 
-/// Recordings that together cover replication, groups, the quorum and a long log.
+/// A set of recordings that together cover replication, groups, the quorum and a long log.
 static RUNS: LazyLock<[Arc<Recording>; 4]> = LazyLock::new(|| {
     let others = [&traces::GROUPS, &traces::TWO_SIDES, &traces::LONG_LOG];
     let [groups, quorum, long] = others.map(|trace| Arc::new(Recording::new(Trace::clone(trace), &[], Vec::new())));
@@ -284,7 +285,7 @@ fn the_help_names_every_key_on_a_small_screen_and_then_every_shape() {
 
 #[test]
 fn every_glyph_that_a_view_draws_is_in_its_help() {
-    // Borders need no explanation, and event texts have their own symbols.
+    // Borders need no explanation, and event descriptions have their own symbols.
     let plain = "─│├┤┼┬┌┐└┘·…→←↑↓⇒⇐⇧«»’–—−";
     for recording in &RUNS[..2] {
         let mut model = Model::new(Arc::clone(recording));

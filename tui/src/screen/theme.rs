@@ -18,7 +18,7 @@ pub const FAINT: Color = Color::Rgb(0x4B, 0x57, 0x64);
 pub const BAR: Color = Color::Rgb(0x1C, 0x24, 0x2E);
 /// The background color of the cursor's row and of highlighted changes.
 pub const HERE: Color = Color::Rgb(0x26, 0x31, 0x3D);
-/// The color of the background and of text on a filled cell.
+/// The background color, which is also used for text on a filled cell.
 pub const INK: Color = Color::Rgb(0x10, 0x15, 0x1B);
 /// The color of the leader and its high watermark.
 pub const LEADER: Color = Color::Rgb(0xF0, 0xE4, 0x42);
@@ -217,7 +217,7 @@ fn contrasting_ground(colour: Color) -> Color {
     }
 }
 
-/// Replaces the arrows, symbols and lines in a text with ASCII. Non-ASCII letters are kept unless `ascii` is set.
+/// Replaces the arrows, symbols and lines in a string with ASCII characters. Non-ASCII letters are kept unless `ascii` is set.
 #[must_use]
 pub fn plain_signs(text: &str, ascii: bool) -> String {
     let mut plain_text = String::with_capacity(text.len());

@@ -10,8 +10,8 @@ use tribunal::trace::fold;
 
 use super::recording::CheckFinding;
 
-/// Two errors of the same client count as separate problems only if they are at least this far apart. The client must also have had
-/// a successful call between the errors. Without this rule, one network partition could produce thousands of problems.
+/// Two errors from the same client count as separate problems only if they are at least this far apart. The client must also have
+/// had a successful call between the errors. Without this rule, one network partition could produce thousands of problems.
 const SERIES: Duration = Duration(1_000_000);
 
 /// Returns the steps of all problems, in order.

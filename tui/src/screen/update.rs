@@ -188,7 +188,7 @@ fn scroll(model: &mut Model, by: i64) {
     let (around, moved) = model.hand.map_or_else(|| (model.around(), 0), |hand| (hand.around, hand.by));
     let Some(shown) = model.shown() else { return };
     let most = i64::try_from(model.partition_view(shown).end().0).unwrap_or(i64::MAX);
-    // A range that follows the end of the log can only be scrolled backward.
+    // A range that tracks the end of the log can only be scrolled backward.
     let by = moved.saturating_add(by).clamp(-most, if around.is_some() { most } else { 0 });
     model.hand = (around.is_some() || by != 0).then_some(ManualWindow { around, by });
 }

@@ -163,7 +163,7 @@ fn a_saved_fork_is_the_same_run() {
     assert_eq!(name, "lost-ack-fork");
     let saved = Scenario::read(&text, "lost-ack-fork.toml").expect("a good scenario");
     assert_eq!(tribunal::run(&saved, saved.seed).hash, model.recording.trace.hash);
-    // The selected message must be the message that was lost.
+    // Check that the selected message is the one that was lost.
     let fork = model.fork.as_ref().expect("a fork");
     let events = model.recording.events();
     let held = events.iter().find(|event| event.step == fork.difference).expect("the runs differ");

@@ -123,8 +123,8 @@ fn title_of(name: &str) -> &'static str {
     contents().find_map(title).unwrap_or("Tribunal")
 }
 
-/// Renders the table of contents. On a wide screen, the table appears next to the text. On a narrow screen, it appears below the
-/// text, with a link at the top of the page.
+/// Renders the table of contents. On a wide screen, the table appears next to the text. On a narrow screen, the table of contents
+/// appears below the text, with a link at the top of the page.
 fn table_of_contents(current: &str, root: &str) -> String {
     let mut list = String::from("<nav id=\"chapters\" aria-label=\"Chapters\">\n<ul>\n");
     for entry in contents() {
@@ -260,7 +260,7 @@ enum Guess {
     Folded,
 }
 
-/// Returns the link for the first command in a text that watches or runs a scenario.
+/// Finds the first command that watches or runs a scenario, and returns its link.
 fn link_to_run(text: &str) -> Option<FrameLink> {
     let is_command = |line: &&str| line.starts_with("tribunal watch ") || line.starts_with("tribunal run ");
     // In a terminal UI frame, the command is either followed by spaces and the view tabs, or embedded in the timeline's heading.

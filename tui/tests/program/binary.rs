@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use portable_pty::{Child, CommandBuilder, MasterPty, PtySize, native_pty_system};
 
-/// The timeout for each wait. Even on a slow, busy machine, only a program that hangs takes this long.
+/// The timeout for each wait. Even on a slow, busy machine, this timeout expires only if the program hangs.
 const PATIENCE: Duration = Duration::from_secs(180);
 
 struct Terminal {

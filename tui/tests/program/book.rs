@@ -1,5 +1,5 @@
-//! Tests the book. Its outputs must match the program, its code must match the repository, its commands must be accepted, and its
-//! links must have targets.
+//! Tests the book. The book's sample output must match the program, and its code must match the repository. Every command and link
+//! must be valid.
 //!
 //! Each generated output or piece of code is a fenced block below a `<!-- shows NAME -->` comment. NAME is an excerpt from
 //! `book/excerpts.rs`, a file with an anchor or a line range (`src/kafka/controller/elections.rs:elect`,
@@ -208,7 +208,7 @@ fn every_command_shown_is_accepted() {
     }
 }
 
-/// Limits a command's range of seeds to two seeds, which is enough to show that the command is accepted.
+/// Limits a command to two seeds, which is enough to show that the command is accepted.
 fn of_two_seeds(command: &str) -> String {
     let words = command.split(' ').map(|word| match word.split_once("..").map(|(from, _)| from.parse::<u64>()) {
         Some(Ok(from)) => format!("{from}..{}", from + 2),
@@ -250,8 +250,8 @@ fn a_chapter_is_short() {
     }
 }
 
-/// Returns the program in `TRIBUNAL_PROGRAM`, with which every command in the book is run. `.ci/run` sets the variable to the
-/// release build. If the variable is not set, only every sixth command is run, because the test build is ten times slower.
+/// Returns the program named by `TRIBUNAL_PROGRAM`, which is used to run every command in the book. `.ci/run` sets the variable to
+/// the release build. If the variable is not set, only every sixth command is run, because the test build is ten times slower.
 #[allow(clippy::disallowed_methods, reason = "a test is told so by whoever runs it")]
 fn whole_book() -> Option<PathBuf> {
     std::env::var_os("TRIBUNAL_PROGRAM").map(|path| root().join(path))
@@ -385,7 +385,7 @@ fn text(output: &Output) -> String {
     String::from_utf8(output.stdout.clone()).expect("the program prints UTF-8")
 }
 
-/// Removes trailing spaces, and source line numbers, which change with every edit above them.
+/// Removes trailing spaces and source line numbers. A line number changes whenever the code above it is edited.
 fn tidy(printed: &str) -> String {
     let mut tidy = String::new();
     for line in printed.lines() {

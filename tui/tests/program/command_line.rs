@@ -329,7 +329,7 @@ fn a_disk_is_dumped_as_it_lies_there_at_a_step() {
     // The followers never replicated offset 1.
     let other = tribunal(&["dump", "06-lost-ack", "--at", "1.284s", "--log", "orders-0@b1"]);
     assert!(!printed(&other).contains("offset: 1 "), "{}", printed(&other));
-    // By the end of the run, b3 has truncated the record from its disk to match the new leader.
+    // By the end of the run, b3 has truncated its log to match the new leader, so the record is no longer on its disk.
     let later = tribunal(&["dump", "06-lost-ack", "--at", "3.9s", "--log", "orders-0@b3"]);
     assert!(!printed(&later).contains("key: E payload: 5"), "{}", printed(&later));
 }

@@ -1,4 +1,4 @@
-//! Flags, values and shell commands that were given standard names keep working under their former names, which the help omits.
+//! Tests that renamed flags, values and shell commands still work under their former names, which the help omits.
 
 #![allow(clippy::indexing_slicing, reason = "a missing JSON key fails the test")]
 
@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-/// Runs the program with `input` on its standard input. Returns the exit status and everything that it printed.
+/// Runs the program with `input` on its standard input. Returns the exit status and everything that the program printed.
 fn tribunal_with_input(command: &str, input: &str) -> (Option<i32>, String) {
     let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
     program.args(command.split(' ')).current_dir(scratch()).env("NO_COLOR", "1");
@@ -30,7 +30,8 @@ fn scratch() -> PathBuf {
     directory
 }
 
-/// Copies the results of `tribunal explore storm --seeds 0..1`, as commit 53c3ee21 wrote them, into the scratch directory.
+/// Copies the results of `tribunal explore storm --seeds 0..1` into the scratch directory. The results were generated at commit
+/// 53c3ee21.
 fn copy_old_results(name: &str) {
     let results = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/storm-results-53c3ee21.jsonl");
     fs::copy(results, scratch().join(name)).expect("the results file exists");

@@ -88,7 +88,7 @@ fn a_salt_gives_other_numbers_and_a_neighbour_s_answer_does_not_pass() {
     }
 }
 
-/// The time in the solution of `05-how-late` is close to a limit that the network latency exceeds with some seeds.
+/// The time in the solution to `05-how-late` is close to a limit, and with some seeds the network latency exceeds that limit.
 #[test]
 fn a_solution_passes_with_every_salt() {
     let all = Exercise::all();

@@ -1,4 +1,4 @@
-//! Tests the output of `tribunal shell` when it reads commands from a pipe, and that the shell continues after an error.
+//! Tests `tribunal shell` with commands from a pipe, including its output and its recovery from errors.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
@@ -239,8 +239,8 @@ fn acknowledgements_stop_when_too_few_replicas_are_in_sync() {
     assert!(printed.lines().last().is_some_and(|line| line.starts_with("t-0 at offset ")), "{printed}");
 }
 
-/// The order matches Apache Kafka 4.3.0. Removing a replica from the ISR keeps the order of the remaining replicas, and adding a
-/// replica sorts the ISR by broker ID.
+/// The order matches Apache Kafka 4.3.0. Removing a replica from the ISR preserves the order of the remaining replicas, whereas
+/// adding a replica sorts the ISR by broker ID.
 #[test]
 fn the_isr_is_listed_as_the_controller_has_it() {
     let describe = "kafka-topics.sh --describe --topic t\n";

@@ -48,7 +48,7 @@ impl ShellTerminal {
     }
 
     fn wait_for(&mut self, wanted: &str) {
-        // Wait for up to three minutes. Only a program that hangs takes that long.
+        // Wait for up to three minutes. This timeout expires only if the program hangs.
         for _ in 0..1_800 {
             if self.seen.contains(wanted) {
                 return;

@@ -64,7 +64,7 @@ impl TestTerminal {
 
     /// Polls the terminal until `is_seen` returns true.
     fn wait(&mut self, what: &str, is_seen: impl Fn(&Self) -> bool) {
-        // Wait for up to three minutes. Only a program that hangs takes that long.
+        // Wait for up to three minutes. This timeout expires only if the program hangs.
         for _ in 0..1_800 {
             if is_seen(self) {
                 return;

@@ -137,11 +137,11 @@ fn two_clusters_have_one_prompt_and_a_line_that_can_be_cut() {
     let healed = two.times("run-west.trace", |fact| matches!(fact, Fact::Fault(FaultFact::FaultHealed { .. })));
     let acknowledged = two.times("run-west.trace", is_acknowledgement);
     assert!(acknowledged[0] < healed[0] && healed[0] < acknowledged[1], "{acknowledged:?} {healed:?}");
-    // The clusters share one clock, so waiting one second in the east also advances time in the west, where all processes were
+    // The clusters share one clock, so waiting one second in `east` also advances time in `west`, where all processes were
     // down.
     let struck = two.times("run-west.trace", |fact| matches!(fact, Fact::Fault(FaultFact::FaultStruck { .. })));
     assert!(matches!(struck[..], [.., off, on] if on.since(off).as_millis() >= 500), "{struck:?}");
-    // The distance that one file specifies applies to both clusters.
+    // The distance between the clusters applies to both, even if only one file specifies it.
     let sent = two.times("run-east.trace", |fact| matches!(fact, Fact::Client(ClientFact::SendInvoked { .. })));
     assert!(two.times("run-east.trace", is_acknowledgement)[0].since(sent[0]).as_millis() >= 100);
     for session in ["run-west.session", "run-east.session"] {
@@ -166,7 +166,7 @@ fn two_clusters_with_one_port_or_one_name_are_told_what_to_write() {
     }
 }
 
-/// Writes two records to the west, then writes `copied` to the east with `id` as the `client.id`. The first record triggers a brief
+/// Writes two records to `west`, then writes `copied` to `east` with `id` as the `client.id`. The first record triggers a brief
 /// network partition between the clusters.
 fn copy(id: &'static str, copied: &[&str]) -> (Option<i32>, String, Two) {
     let cut = "faults = [{ after = \"1 records in orders\", cut = [\"west\", \"east\"], heal-after = \"100ms\" }]";

@@ -1,5 +1,5 @@
 //! `tribunal learn receipt` writes a student's answers to a submission file, which is called a receipt. A teacher runs
-//! `tribunal learn grade` to grade these files.
+//! `tribunal learn grade` to grade the submission files.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -72,7 +72,7 @@ pub(super) fn grade_all(folder: &Path, is_csv: bool) -> Result<ExitVerdict, Prob
 #[derive(Default)]
 struct KnownResults(Mutex<BTreeMap<String, Arc<Passes>>>);
 
-/// Whether an answer passes. The first thread that grades the answer sets the value.
+/// Whether an answer passes. The value is set by the first thread that grades the answer.
 type Passes = OnceLock<Result<bool, UnreadableAnswer>>;
 
 /// The answer is invalid or has conflicting settings.
@@ -87,8 +87,8 @@ impl KnownResults {
         // Normalize `shop.toml`, because comments and blank lines do not affect the result.
         let scenario = answer.scenario.and_then(|text| Some(format!("{:?}", toml::from_str::<toml::Table>(&text).ok()?)));
         let answer = StudentAnswer { because: None, scenario, ..answer };
-        // The goals already contain this student's personalized numbers. The student's seed range matters only if the answer is a
-        // seed or Rust code.
+        // The goals already contain the numbers that were chosen for this student. The student's seed range matters only if the
+        // answer is a seed or Rust code.
         let seed = (exercise.may.seed || exercise.rust.is_some()).then_some(first_seed);
         let key = format!("{} {seed:?} {answer:?} {:?}", exercise.id, exercise.goals);
         let result = Arc::clone(self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default());

@@ -19,7 +19,8 @@ pub(crate) struct Learn {
     /// The directory that stores your answers and your progress.
     #[arg(long, global = true, value_name = "DIRECTORY", default_value = ".")]
     dir: PathBuf,
-    /// A word, such as your name, that makes your seeds differ from those of other students. This word is saved with your progress.
+    /// A word, such as your name, that makes your seeds differ from those of other students. The word that you choose is saved with
+    /// your progress.
     #[arg(long, global = true, value_name = "NAME")]
     salt: Option<String>,
     #[command(subcommand)]
@@ -30,7 +31,7 @@ pub(crate) struct Learn {
 enum LearnAction {
     /// Print an exercise's task and create the file for your answer.
     Next(Which),
-    /// Grade an answer. The exit status is 0 if it passes, 1 if it fails, and 2 if the file cannot be read.
+    /// Grade an answer. The exit status is 0 if the answer passes, 1 if it fails, and 2 if the file cannot be read.
     Check {
         #[command(flatten)]
         which: Which,

@@ -42,7 +42,7 @@ pub(super) struct Many {
 }
 
 impl Exhibit {
-    /// Runs the original scenario and each of its alternatives. If `seeds` is given, also repeats each run with those seeds.
+    /// Runs the original scenario and each of its alternatives. If `seeds` is given, each run is also repeated with those seeds.
     pub(super) fn run(name: &'static str, text: &'static str, seeds: Option<&Range<u64>>) -> Result<Self, Problem> {
         let scenario = Scenario::read(text, &format!("{name}.toml"))?;
         let mut shown = vec![ShownRule::of(None, scenario.clone(), seeds)?];

@@ -1,5 +1,5 @@
-//! `tribunal museum` reproduces well-known Kafka failures. It then reruns each failure with the settings that prevent it, using the
-//! same seed and faults.
+//! `tribunal museum` reproduces well-known Kafka failures. Each scenario is then rerun with the same seed and faults, but with
+//! settings that prevent the failure.
 //!
 //! `--seeds` repeats each run with many seeds and random latencies, to show that a fix does not work only by chance.
 

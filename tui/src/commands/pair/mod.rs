@@ -1,7 +1,7 @@
 //! The scenarios, addresses and files of the two clusters that `tribunal serve` and `tribunal test` can run together.
 //!
-//! Each cluster is a separate simulation with a separate trace and a dedicated [`thread`]. The clusters share the clock and the
-//! faults of the link between them.
+//! Each cluster is a separate simulation with a separate trace and a dedicated [`thread`]. The clusters share one clock, and a
+//! fault on the link between them affects both.
 
 pub(super) mod thread;
 
@@ -13,8 +13,8 @@ use tribunal_serve::Advertised;
 use super::problem::Problem;
 use super::source;
 
-/// The default difference between the port numbers of the first cluster and the second cluster. The difference exceeds the maximum
-/// number of brokers.
+/// The default difference between the port numbers of the first cluster and the second cluster. The gap is larger than the maximum
+/// number of brokers, so the ports do not overlap.
 const PORT_STEP: u16 = 100;
 
 /// The port on which a cluster's brokers listen, and the address that they advertise to clients.

@@ -16,7 +16,7 @@ use tribunal_serve::{Caller, Host, Opened, OtherCluster};
 
 use crate::commands::problem::Problem;
 
-/// The cluster state that a thread owns.
+/// The state of a cluster, owned by the cluster's thread.
 pub(in crate::commands) trait Hosted: 'static {
     fn live(&mut self) -> &mut Live;
 }
@@ -30,7 +30,7 @@ type Clock = (std::time::Instant, Instant);
 /// The queue through which jobs are sent to a cluster's thread.
 struct JobQueue<S> {
     jobs: Sender<Job<S>>,
-    /// The handle that wakes the thread. It is set once the cluster's brokers are listening.
+    /// The handle that wakes the thread. The handle is set once the cluster's brokers are listening.
     caller: OnceLock<Caller>,
 }
 
@@ -118,8 +118,8 @@ fn pass_on_faults<S: Hosted>(scenario: &Scenario, other: Arc<JobQueue<S>>) -> Bo
     let faults = scenario.line_faults();
     Box::new(move |fault| {
         if let Some(keys) = faults.get(&fault).cloned() {
-            // The fault definition is also valid in the other cluster, because it was parsed successfully for this cluster and each
-            // cluster knows the other's name.
+            // The fault definition was parsed successfully for this cluster. Each cluster knows the other's name, so the definition
+            // is valid in both clusters.
             other.push(Some(Box::new(move |state: &mut S| drop(state.live().fault(&keys, None)))));
         }
     })

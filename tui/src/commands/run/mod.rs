@@ -64,7 +64,7 @@ pub(crate) struct Run {
     rules: bool,
 }
 
-/// The sampling interval for `--metrics`. Most timeouts are longer, so their effects are visible in the samples.
+/// The sampling interval for `--metrics`. Most timeouts are longer than this interval, so their effects are visible in the samples.
 const METRICS_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Copy, Debug, ValueEnum)]

@@ -1,4 +1,4 @@
-//! Prints lines with color and word wrap on a terminal, and unchanged into a pipe or a file.
+//! Prints lines with color and word wrap on a terminal, or as plain text if the output is a pipe or a file.
 
 use std::io::{IsTerminal as _, Write as _};
 

@@ -249,7 +249,7 @@ impl Report<'_> {
         self.outcome.miscounts.iter().try_for_each(print_miscount)
     }
 
-    /// Explains each violated check. A lost record that violates two checks is explained once.
+    /// Explains each violated check. If a lost record violates two checks, explain the loss only once.
     fn print_violations(&self) -> Result<(), Problem> {
         let mut explained: Vec<&CheckResult> = Vec::new();
         for check in self.violated() {

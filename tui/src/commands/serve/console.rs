@@ -15,7 +15,7 @@ pub(super) trait Console {
     /// Injects a fault, given as the keys of a `[[faults]]` table.
     fn strike(&mut self, keys: &str) -> LineReply;
     fn reject_line(&mut self, why: &str) -> LineReply;
-    /// Returns the next prompt for a terminal, and the completer to use with it.
+    /// Returns the next terminal prompt and its tab completer.
     fn next_prompt(&self) -> (String, Completer);
     /// Saves the trace of the cluster that received the last command.
     fn save_trace(&mut self, file: &Path) -> Result<bool, String>;

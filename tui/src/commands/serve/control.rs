@@ -94,7 +94,7 @@ impl Control {
                 AfterLine::Watch(_) => (false, "`watch` requires a terminal; use `save FILE` to save the run instead"),
                 AfterLine::Continue | AfterLine::Quit => (!is_error, text.as_str()),
             };
-            // The program may disconnect before it receives the response.
+            // The client may disconnect before it receives the response.
             let _ = answer.send(json!({ "ok": is_ok, "text": text }).to_string());
             if matches!(next, AfterLine::Quit) {
                 return false;
@@ -118,7 +118,7 @@ fn serve<S: Read + Write + Send + 'static>(
             let (orders, caller) = (orders.clone(), caller.clone());
             std::thread::spawn(move || {
                 if let Ok(input) = copy(&stream) {
-                    // An error only means that the connection was lost.
+                    // Ignore errors, which only mean that the connection was lost.
                     let _ = talk(BufReader::new(input), stream, &orders, &caller);
                 }
             });

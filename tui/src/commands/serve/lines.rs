@@ -28,8 +28,8 @@ pub(super) struct ConsoleLines {
     terminal: Option<rustix::termios::Termios>,
 }
 
-/// Restores the terminal settings. If the program were terminated while a line is being edited, the terminal would otherwise stop
-/// echoing input.
+/// Restores the terminal settings. Otherwise, terminating the program while the user edits a line would leave terminal echo turned
+/// off.
 #[cfg(unix)]
 impl Drop for ConsoleLines {
     fn drop(&mut self) {

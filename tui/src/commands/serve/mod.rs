@@ -45,8 +45,8 @@ pub(crate) struct Serve {
     /// The scenario for a second cluster. Commands refer to each cluster by its scenario's name, as in `crash west/b1` or
     /// `cut west east`.
     second: Option<String>,
-    /// The port of the first broker. The other brokers use consecutive ports, or each broker gets a free port if you specify 0. A
-    /// second cluster starts 100 ports higher unless you specify a port for each cluster, as in 9092,9192.
+    /// The port of the first broker. The other brokers use consecutive ports. If you specify 0, each broker gets a free port. The
+    /// port numbers of a second cluster are 100 higher unless you specify a port for each cluster, as in 9092,9192.
     #[arg(long, default_value = "9092", value_delimiter = ',')]
     port: Vec<u16>,
     /// The address to listen on, which is also advertised to clients.
@@ -65,7 +65,7 @@ pub(crate) struct Serve {
     /// Accept JSON commands from programs on this port of 127.0.0.1 (0 selects a free port), or on a Unix socket at this path.
     #[arg(long, value_name = "PORT|FILE")]
     control: Option<String>,
-    /// Record the session to this file, so that `tribunal replay` can rerun it without the clients.
+    /// Save the session to this file, so that `tribunal replay` can rerun it without the clients.
     #[arg(long, value_name = "FILE")]
     session: Option<PathBuf>,
     /// The seed of the simulation, such as 0x2a17 or 10775.
@@ -251,8 +251,8 @@ pub(super) fn print_refusals(caller: &Caller) {
     }
 }
 
-/// Opens the terminal UI on the events that the session has recorded so far. The UI runs on a separate thread so that clients are
-/// still served. The next prompt appears when the UI is closed.
+/// Opens the terminal UI to show the events that the session has recorded so far. The UI runs on a separate thread so that clients
+/// are still served. The next prompt appears when the UI is closed.
 #[allow(clippy::disallowed_methods, reason = "the terminal UI blocks on keyboard input, which must not block the cluster")]
 fn watch(session: &mut dyn Console, lines: &ConsoleLines) -> Result<(), Problem> {
     let file = std::env::temp_dir().join(format!("tribunal-{}.trace", std::process::id()));

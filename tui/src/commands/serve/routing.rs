@@ -27,7 +27,7 @@ pub(super) struct Router {
 pub(super) enum Route {
     /// The index of one cluster and the line to send to it. The reply is shown unchanged.
     One(usize, String),
-    /// The index and the line for each affected cluster. Each reply is labeled with its cluster's name.
+    /// The index of each affected cluster and the line to send to it. Each reply is labeled with its cluster's name.
     Each(Vec<(usize, String)>),
 }
 

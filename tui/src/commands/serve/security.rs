@@ -55,8 +55,8 @@ impl SecurityOptions {
         Self { tls: own(&self.tls), passwords: own(&self.passwords), ..self.clone() }
     }
 
-    /// Adds the `--user` users to the cluster, and returns the cluster with the security settings of its ports. Returns an error if
-    /// there are users but no directory for their credentials, or if authentication is enabled without users.
+    /// Adds the users given with `--user` to the cluster, and returns the cluster with the security settings of its ports. Returns
+    /// an error if there are users but no directory for their credentials, or if authentication is enabled without users.
     pub(super) fn apply(
         &self,
         mut cluster: ClusterText,

@@ -25,7 +25,7 @@ pub(super) struct TwoClusters {
     last: usize,
     /// Whether the next line is input for a console producer, and therefore goes to the same cluster.
     is_continued: bool,
-    /// The preceding lines that ended with a backslash. They are buffered because only the complete command can be routed.
+    /// The preceding lines that ended with a backslash. These lines are buffered because only the complete command can be routed.
     beginning: String,
 }
 

@@ -74,7 +74,7 @@ impl LineEditor {
         }
     }
 
-    /// Appends the new lines to the history file. Errors are ignored, because they only cause history to be lost.
+    /// Appends the new lines to the history file. Errors are ignored, because at worst some history is lost.
     fn save_history(&mut self) {
         let Some(file) = &self.history else { return };
         if file.parent().is_none_or(|folder| std::fs::create_dir_all(folder).is_ok()) {

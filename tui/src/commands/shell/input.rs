@@ -11,7 +11,8 @@ use super::edit::{Edited, LineEditor};
 /// The maximum length of a line, in bytes. The limit equals the maximum size of a scenario, because a session with a longer record
 /// could not be saved.
 pub(super) const LINE_MAX: u64 = 16 << 20;
-/// The number of bytes of an overlong line to skip before the input is treated as binary data, such as a disk image.
+/// The maximum number of bytes to skip in an overlong line. Beyond this limit, the input is treated as binary data, such as a disk
+/// image.
 const SKIP_MAX: u64 = 1 << 30;
 
 pub(super) enum ShellInput {
@@ -128,7 +129,7 @@ fn skip_line(pipe: &mut StdinLock<'_>) -> Result<(), Problem> {
     Err(Problem::new("the input does not appear to be text: a line is longer than 1 GiB"))
 }
 
-/// Decodes a line as UTF-8. Removes its Unix or Windows line ending and, on the first line, a byte order mark.
+/// Decodes a line as UTF-8. The Unix or Windows line ending is removed, as is a byte order mark on the first line.
 fn decode(bytes: Vec<u8>, is_first: bool) -> NextLine {
     if bytes.is_empty() {
         return NextLine::End;

@@ -94,8 +94,7 @@ fn handle_interrupts(session: &PromptSession) -> Result<(), Problem> {
 
     let flag = session.interrupt_flag();
     let wrong = |error: std::io::Error| Problem::new(format!("cannot install the Ctrl-C handler: {error}"));
-    // Register the conditional handler first, so that on the first signal it checks the flag before the other handler sets the
-    // flag.
+    // Register the conditional handler first, because it must check the flag before the other handler sets it on the first signal.
     register_conditional_shutdown(SIGINT, 130, std::sync::Arc::clone(&flag)).map_err(wrong)?;
     register(SIGINT, flag).map_err(wrong)?;
     Ok(())

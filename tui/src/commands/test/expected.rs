@@ -106,7 +106,7 @@ impl LastValues {
         Ok(Self { topic: topic.to_owned(), file: PathBuf::from(file) })
     }
 
-    /// Returns whether the values are read from standard input, which the application otherwise inherits.
+    /// Returns whether the values are read from standard input. If they are not, the application inherits standard input.
     pub(super) fn is_standard_input(&self) -> bool {
         self.file == Path::new("-")
     }

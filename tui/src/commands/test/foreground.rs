@@ -1,5 +1,5 @@
 //! Makes the application the terminal's foreground process while it runs, as a shell would. The application can then prompt for
-//! input and receives Ctrl-C.
+//! input and receive Ctrl-C.
 //!
 //! The application runs in a separate process group, and the operating system stops a background process group that reads from the
 //! terminal.

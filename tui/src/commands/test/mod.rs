@@ -1,5 +1,5 @@
-//! `tribunal test` tests an application under faults. It starts the cluster, runs the application, injects the scenario's faults
-//! and reports what happened to the application's records.
+//! `tribunal test` tests an application under faults. The command starts the cluster, runs the application, injects the scenario's
+//! faults and reports what happened to the application's records.
 
 mod answers;
 mod expected;
@@ -76,7 +76,7 @@ pub(crate) struct Test {
     answer: Vec<String>,
     #[command(flatten)]
     user: user::UserOptions,
-    /// The port of the first broker. The other brokers use consecutive ports, or each broker gets a free port if you specify 0. For
+    /// The port of the first broker. The other brokers use consecutive ports. If you specify 0, each broker gets a free port. For
     /// two clusters, specify two ports, as in 9092,9192.
     #[arg(long, default_value = "0", value_delimiter = ',')]
     port: Vec<u16>,
@@ -153,7 +153,7 @@ impl Allowed {
 /// complete.
 const SETTLING: Duration = Duration::from_millis(100);
 /// The maximum delay between a trigger event and the fault that it triggers, when the test is repeated with `--repeat`. The delay
-/// is long enough to span several client calls, but short enough that the application is still running.
+/// is long enough to span several client calls, but short enough for the fault to fire before the application exits.
 const LATER_MAX: Duration = Duration::from_millis(200);
 /// The polling interval and the number of attempts when waiting for the remaining clients to disconnect.
 const FAREWELL: (Duration, u32) = (Duration::from_millis(50), 20);
@@ -305,7 +305,7 @@ impl Test {
         let cluster = cluster.with_later_faults(part_of(LATER_MAX, round.seed));
         let (cluster, folder) = self.user.apply(cluster, scenario)?;
         let mut live = Live::start_cluster(round.seed, cluster)?;
-        // Faults are scheduled on the cluster's clock, so an application that starts later encounters them sooner.
+        // Faults are scheduled on the cluster's clock, so delaying the application's start makes them fire earlier in its run.
         live.wait(head_start);
         if let Some(file) = self.session.as_deref().filter(|_| round.may_record) {
             live.record_session(file).map_err(Problem::new)?;
@@ -423,8 +423,8 @@ impl Test {
     }
 }
 
-/// Returns how long the cluster runs before the application starts. The delay is zero for the first seed. It is always less than
-/// half the time until the first fault, so that the application still encounters that fault.
+/// Returns how long the cluster runs before the application starts. The delay is zero for the first seed. The delay is always less
+/// than half the time until the first fault, so that the application still encounters that fault.
 fn head_start<'s>(scenarios: impl Iterator<Item = &'s Scenario>, seed: u64) -> Duration {
     let faults = scenarios.flat_map(|scenario| &scenario.faults);
     let times = faults.filter_map(|fault| if let When::At(at) = &fault.when { Some(*at) } else { None });

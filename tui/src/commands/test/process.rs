@@ -18,11 +18,11 @@ const LOOK_EVERY: Duration = Duration::from_millis(5);
 /// The way in which the application exited.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum End {
-    /// The application exited with this status, or with `None` if a signal killed it.
+    /// The application exited with this status. The status is `None` if a signal killed the application.
     Exited(Option<i32>),
     /// The application exceeded the timeout and was killed.
     TimedOut,
-    /// The test was interrupted by Ctrl-C, by a signal or because the terminal was closed.
+    /// The test was interrupted by Ctrl-C or a signal, or the terminal was closed.
     Interrupted,
 }
 
@@ -34,8 +34,8 @@ pub(super) fn catch_signals() -> Result<Interrupt, Problem> {
     let flag = Interrupt::default();
     #[cfg(unix)]
     for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM, signal_hook::consts::SIGHUP] {
-        // Register the conditional handler first, so that on the first signal it checks the flag before the other handler sets the
-        // flag.
+        // Register the conditional handler first, because it must check the flag before the other handler sets it on the first
+        // signal.
         signal_hook::flag::register_conditional_shutdown(signal, 130, Arc::clone(&flag))?;
         signal_hook::flag::register(signal, Arc::clone(&flag))?;
     }

@@ -150,7 +150,7 @@ impl TwoTests {
             return Ok(reasons.is_empty());
         }
         for (name, told) in named() {
-            // Indent each cluster's verdict, so that only the last line starts with a verdict, which covers both clusters.
+            // Indent each cluster's verdict, so that the overall verdict on the last line is the only one that is not indented.
             output::line(&format!("\n{name}\n{}\n  {:<10} {}", told.rows.trim_matches('\n'), "verdict", told.conclusion))?;
         }
         output::line(&if reasons.is_empty() {

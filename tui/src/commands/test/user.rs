@@ -1,5 +1,5 @@
-//! `--user` makes the application authenticate. The application reads its password or certificate from files, which a fault may
-//! replace while it runs.
+//! `--user` makes the application authenticate. The application reads its password or certificate from files. A fault may replace
+//! these files while the application runs.
 
 use std::ffi::OsString;
 
@@ -67,7 +67,7 @@ impl UserOptions {
         Ok((cluster, Some(UserFolder { _folder: folder, protection })))
     }
 
-    /// Returns the application's environment variables. They contain file paths but never a password.
+    /// Returns the application's environment variables. The variables contain file paths but never a password.
     pub(super) fn variables(
         &self,
         folder: &UserFolder,

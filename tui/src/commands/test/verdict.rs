@@ -75,7 +75,7 @@ impl Report<'_> {
         faults.chain(answers).chain(random).collect()
     }
 
-    /// Describes the properties that were tested and passed.
+    /// Describes the checks that passed.
     fn praise(&self) -> String {
         let Findings { written, groups, unjudged, .. } = &self.findings;
         let is_kept = |what: &Allowed| !self.allowed.contains(what);

@@ -29,11 +29,11 @@ const HARNESS: &str = include_str!("../../../exercises/rust/harness.rs");
 /// The harness code that all property exercises share.
 const PROPERTY: &str = include_str!("../../../exercises/rust/property.rs");
 
-/// The time limit for compilation. A small file takes a second, or several on a busy machine, but a pathological type or constant
-/// can keep the compiler running forever.
+/// The time limit for compilation. A small file compiles in a second, or a few seconds on a busy machine, but a pathological type
+/// or constant can keep the compiler running forever.
 const TIME_MAX: Duration = Duration::from_secs(60);
 
-/// The maximum number of bytes of compiler output to read. Only the first error is shown, so this is plenty.
+/// The maximum number of bytes of compiler output to read. This limit is generous, because only the first error is shown.
 const MESSAGES_MAX: u64 = 1 << 20;
 
 /// A compiled answer in a temporary directory, which is removed on drop.

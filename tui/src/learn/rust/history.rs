@@ -27,8 +27,8 @@ impl History {
         format!("{}{}", length.min(self.len()), events.collect::<String>())
     }
 
-    /// Returns up to two steps from the first `length` events. The second step belongs to the last of these events, and the first
-    /// is the most recent earlier step that involves `offset`.
+    /// Returns up to two steps from the first `length` events. The result is the step of the last event, preceded by the most
+    /// recent earlier step that involves `offset`.
     pub(super) fn steps_to(&self, length: usize, offset: Offset) -> Vec<Step> {
         let mut before = self.events.iter().take(length).rev();
         let last = before.next().map(|(step, ..)| *step);

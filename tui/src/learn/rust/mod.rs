@@ -1,8 +1,8 @@
 //! The Rust exercises, in which a student implements either one of Kafka's functions or a property that every run must satisfy.
 //!
-//! A **function** is first compared with the built-in function on small inputs. It then replaces the built-in function in a
-//! simulated cluster, where the checks evaluate its effect. A **property** is evaluated on the histories of runs. It must accept
-//! runs of a correct cluster and detect the violation in each run that reproduces an old Kafka bug.
+//! A **function** is first compared with the built-in function on small inputs. The student's function then replaces the built-in
+//! function in a simulated cluster, where the checks evaluate its effect. A **property** is evaluated on the histories of runs. The
+//! property must accept runs of a correct cluster and detect the violation in each run that reproduces an old Kafka bug.
 //!
 //! | file | content |
 //! |---|---|
@@ -38,7 +38,7 @@ use source::Function;
 
 pub use compiler::is_available;
 
-/// The maximum number of lines of an answer's printed output that are shown.
+/// The maximum number of lines to show from an answer's printed output.
 const PRINTED_MAX: usize = 8;
 
 impl RustTask {

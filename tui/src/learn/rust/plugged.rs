@@ -46,7 +46,7 @@ pub(super) fn functions(name: &str) -> Functions {
     functions
 }
 
-/// Calls `run` and forwards all calls of the student's function to `process`. Also returns the process's failure, if there was one.
+/// Calls `run` and forwards all calls of the student's function to `process`. If the process fails, its failure is returned too.
 pub(super) fn with<T>(process: AnswerProcess, run: impl FnOnce() -> T) -> (T, Option<ProcessFailure>) {
     ANSWER.set(Some(Plugged { process, failure: None }));
     let result = run();

@@ -83,7 +83,7 @@ impl AnswerProcess {
     /// accepts no more requests.
     pub(super) fn ask(&mut self, question: &str) -> Result<ProcessReply, ProcessFailure> {
         let asked_at = Instant::now();
-        // Ignore write errors. If the process has exited, the receive below detects it.
+        // Ignore write errors. If the process has exited, waiting for its response below will fail.
         let _ = self.questions.write_all(format!("{question}\n").as_bytes()).and_then(|()| self.questions.flush());
         let reply = self.replies.recv_timeout(self.time_left);
         self.time_left = self.time_left.saturating_sub(asked_at.elapsed());

@@ -32,7 +32,7 @@ pub(super) struct Function {
 impl Function {
     /// Extracts a function from the library's source.
     ///
-    /// Panics if the function does not exist. A test loads every exercise to catch this.
+    /// Panics if the function does not exist. A test loads every exercise to catch missing functions.
     pub(super) fn of_library(file: &str, name: &str) -> Self {
         let found = SOURCES.iter().find(|(path, _)| *path == file).and_then(|(_, source)| Self::cut(source, name));
         found.unwrap_or_else(|| panic!("cannot find the function `{name}` in {file}, or the file is not listed in `SOURCES`"))
@@ -116,8 +116,8 @@ impl Function {
     }
 }
 
-/// Returns the source of the `kafka` crate, which contains the types and the built-in functions. Each built-in function records
-/// that it was called. `module` is the path of the student's file.
+/// Returns the source of the `kafka` crate, which contains the types and the built-in functions. Each built-in function keeps track
+/// of whether it was called. `module` is the path of the student's file.
 pub(super) fn library(module: &str) -> String {
     let mut text = PRELUDE.to_owned();
     for (file, name) in EXERCISES {

@@ -42,7 +42,7 @@ pub fn today(exercises: &[Exercise], file: &str, text: &str) -> Result<Orders, S
     Ok(outcome.trace.as_ref().map(Orders::of).unwrap_or_default())
 }
 
-/// Appends any section that this exercise or an earlier exercise adds, if the section is entirely missing from the file. Returns
+/// Appends the sections of this exercise and earlier exercises that are entirely missing from the file. Returns
 /// `None` if no section is missing or the file is not valid TOML.
 #[must_use]
 pub fn grown(text: &str, piece: &ShopPiece) -> Option<String> {
@@ -96,7 +96,7 @@ fn client(given: &Table, own: &Table) -> Table {
     client
 }
 
-/// Copies `keys` from the student's table, and removes any of these keys that the student has deleted.
+/// Copies `keys` from the student's table, and removes the keys that the student has deleted.
 fn take(table: &mut Table, own: &Table, keys: &[&str]) {
     for key in keys {
         match own.get(*key) {

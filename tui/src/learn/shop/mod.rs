@@ -1,8 +1,8 @@
 //! The student's shop, which is a single scenario file (`shop.toml`) that grows from chapter to chapter.
 //!
-//! Each exercise in `exercises/shop` either adds a section to the file or exposes a flaw in the existing configuration, and its
-//! goals apply to the whole file. A student can start with any shop exercise. The starter file then contains the solutions to all
-//! earlier shop exercises.
+//! Each exercise in `exercises/shop` either adds a section to the file or exposes a flaw in the existing configuration. An
+//! exercise's goals apply to the whole file. A student can start with any shop exercise. The starter file then contains the
+//! solutions to all earlier shop exercises.
 //!
 //! [`file`] reads the student's file, and [`orders`] determines the outcome of each order in a run.
 //!
@@ -70,7 +70,7 @@ fn joined(file: &str, part: &str) -> String {
 
 /// Applies `changes`, which has one `OLD => NEW` line per change, to `file`.
 ///
-/// Panics unless each old text occurs exactly once. The changes come from the built-in exercises, and a test loads all of them.
+/// Panics unless each `OLD` string occurs exactly once. The changes come from the built-in exercises, and a test loads all of them.
 fn changed(id: &str, file: &str, changes: &str) -> String {
     let change = |file: String, line: &str| {
         let (old, new) = sides(line);

@@ -7,7 +7,7 @@ use tribunal::ids::{Digest, Step};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::Trace;
 
-/// The maximum time from placing a customer order to packing it. An order that takes longer counts as late.
+/// The maximum time from placing a customer order to packing it. An order that exceeds this limit counts as late.
 const LATE: Duration = Duration::from_secs(3);
 
 /// The name of the producer that sends the customer orders. The following constants name the consumers, and `packer` is a prefix

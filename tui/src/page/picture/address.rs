@@ -37,7 +37,7 @@ pub struct PictureChoice {
 pub struct Strike {
     /// The time of the fault, such as `1.100s`.
     pub at: String,
-    /// The affected processes. One name means a crash, and two names mean a failure of the link between them.
+    /// The affected processes. A single process name denotes a crash, and two names denote a link failure between those processes.
     pub ends: Vec<String>,
 }
 

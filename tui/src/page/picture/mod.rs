@@ -91,8 +91,7 @@ pub fn answer(request: &PictureRequest) -> Result<PictureReply, PageError> {
         futures.truncate(usize::from(choice.both));
         futures.push([as_written, changes.clone()].concat());
     }
-    // Choose the followed records from the unmodified scenario, so that the user's changes do not affect which records are
-    // followed.
+    // Choose the records to follow from the unmodified scenario, so that the user's changes do not affect the selection.
     let original = record(&story)?;
     let focus = focus(&original, &choice)?;
     let run = |settings: &Settings| match settings.is_empty() && choice.strikes.is_empty() {
@@ -149,7 +148,7 @@ fn changed(story: &Scenario, settings: &Settings, strikes: &[Strike]) -> Result<
     Ok(scenario)
 }
 
-/// Records only the events of a run, because an animation needs no checks or indexes.
+/// Collects only the events of a run, because an animation needs no checks or indexes.
 fn record(scenario: &Scenario) -> Result<Trace, PageError> {
     let mut session = Session::new(scenario, &RunOptions::of(scenario.seed));
     let mut recorder = Recorder::new(true);

@@ -24,7 +24,7 @@ use crate::screen::model::Focus;
 use crate::screen::recording::RecordedPartition;
 use crate::screen::{Model, theme};
 
-/// The minimum width of a box. A narrower box cannot hold a name and a role.
+/// The minimum width of a box. A box needs this width to hold a name and a role.
 const BOX_MIN: i32 = 19;
 const BOX_MAX: i32 = 34;
 /// The width of a role with its symbol, such as `○ in sync `, in columns.
@@ -38,7 +38,7 @@ const WORDS: i32 = 4;
 pub(super) fn preferred_rows(model: &Model) -> usize {
     let brokers: Vec<BrokerId> = brokers(&model.view).collect();
     let most = brokers.iter().map(|broker| held(model, *broker).len()).max().unwrap_or(0);
-    // Assume 80 columns. On a wider screen, the sentences need fewer rows than this estimate.
+    // Assume 80 columns. On a wide screen, the sentences need fewer rows than estimated here.
     let words: usize = sentences(model).iter().map(|sentence| wrapped(&sentence.text, 76).len()).sum();
     if let regions @ [_, ..] = regions::of(model) {
         return 1 + regions::preferred_rows(regions) + words;

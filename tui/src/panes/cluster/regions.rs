@@ -21,7 +21,7 @@ use super::{has_focus, selected};
 use crate::screen::model::Focus;
 use crate::screen::{Model, theme};
 
-/// The minimum width of a box. A narrower box cannot hold a name and a role.
+/// The minimum width of a box. A box needs this width to hold a name and a role.
 const BOX_MIN: i32 = 18;
 const BOX_MAX: i32 = 34;
 /// The maximum number of rows that the view requests for a box.
@@ -109,8 +109,8 @@ fn machine(model: &Model, all: &[ListedServer], process: ProcessId, has_room: bo
     end
 }
 
-/// Returns the most important status of a process. Any state other than running takes priority, followed by the process's role for
-/// the selected partition and then by quorum leadership.
+/// Returns the most important status of a process. If the process is not running, its state takes priority. Its role for the
+/// selected partition comes next, followed by quorum leadership.
 fn doing(model: &Model, process: ProcessId) -> Option<(char, &'static str, Style)> {
     if let Some((sign, word)) = state(model.view.process(process)?) {
         return Some((sign, word, if sign == '·' { theme::faint() } else { theme::fault() }));

@@ -243,7 +243,7 @@ fn state_style(state: ProcessState) -> Style {
     }
 }
 
-/// Returns whether a server wrongly treats itself or a former leader as the quorum leader.
+/// Returns whether a server wrongly considers itself the quorum leader or still follows a former leader.
 pub(super) fn has_wrong_leader(view: &View, known: &ProcessView) -> bool {
     if !known.is_up() {
         return false;

@@ -94,7 +94,7 @@ impl MemberRow {
     }
 }
 
-/// Returns the member rows. Consumers come first, sorted by the letter that identifies each consumer. Members that have no consumer
+/// Returns the member rows. Consumers come first, sorted by their identifying letters. Members that have no consumer
 /// come last.
 pub(super) fn rows(ctx: &GroupContext<'_>, view: &View) -> Vec<MemberRow> {
     let names = &ctx.model.recording.names;
@@ -206,7 +206,7 @@ fn state(ctx: &GroupContext<'_>, view: &View, consumer: &ConsumerView, member: O
         return MemberState::Unreachable;
     }
     let Some(member) = member else {
-        // The coordinator has removed the member. The consumer finds out from its next heartbeat response.
+        // The coordinator has removed the member. The consumer learns of its removal from its next heartbeat response.
         return if consumer.is_in() { MemberState::RemovedUnaware } else { MemberState::NotMember };
     };
     let has_to_revoke = consumer.owns.iter().any(|owned| !member.target.contains(owned));
@@ -284,7 +284,7 @@ pub(super) fn draw(now: &[MemberRow], before: &[MemberRow], rows: usize, pane: &
     }
 }
 
-/// Summarizes the members that have no row, for example `+9 members: 3 joining, 6 stable`.
+/// Summarizes the members that do not fit in the table, for example `+9 members: 3 joining, 6 stable`.
 fn others(rest: &[MemberRow]) -> String {
     let mut counts: Vec<(&MemberRow, usize)> = Vec::new();
     for shown in rest {

@@ -1,5 +1,5 @@
-//! The Groups view. The view lists the members of a consumer group with their current and target assignments. It also shows the
-//! offsets of each partition and the partition's owners over time.
+//! The Groups view. The view lists the members of a consumer group with their current and target assignments. For each partition,
+//! the view also shows the offsets and the owners over time.
 //!
 //! ```text
 //! ─ g1 ─────────── consumer · epoch 4 · Reconciling for 96ms · coordinator b2 ─
@@ -14,7 +14,7 @@
 //!
 //! Invariant: the current assignment and the ownership chart show the consumers' state, while the target assignment and the group
 //! epoch show the coordinator's state. `≠` marks differences between the two. Each chart column shows the worst state in its time
-//! interval: two owners is worse than no owner, which is worse than one owner.
+//! interval. From worst to best, the states are two owners, no owner and one owner.
 
 mod doing;
 mod members;
@@ -34,7 +34,8 @@ use crate::screen::{Model, ViewKind, theme};
 const LETTERS: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 /// The number of fixed rows: two headings and two rows of column headers.
 const FRAME: usize = 4;
-/// The minimum height at which the group summary is always shown. A shorter pane shows the summary only if everything else fits.
+/// The minimum height at which the group summary is always shown. Below this height, the summary is shown only if everything else
+/// fits.
 const SENTENCE_ROWS: i32 = 11;
 /// The number of zoom levels of the ownership chart.
 const SPANS: u32 = 5;

@@ -109,13 +109,13 @@ pub(super) fn draw(ctx: &GroupContext<'_>, is_first: bool, rows: usize, pane: &m
         let name = ctx.model.recording.names.partition(owned.partition);
         pane.put(3, y, &short_name(&name, window.left - 4), theme::strong());
         if let Some(process) = members::outside_owner(ctx, owned.partition) {
-            // An external client's earlier assignments are unknown, because only the coordinator reports on the client.
+            // An external client's earlier assignments are unknown, because the client appears only in the coordinator's events.
             let from = ctx.group.epochs.last().map_or(ctx.model.now(), |(at, _)| *at);
             let holdings = vec![Holding { process, from, end: None }];
             cells(ctx, &window, y, from, &OwnedView { partition: owned.partition, holdings }, pane);
         } else if let Some(now) = ctx.group.owned(owned.partition) {
-            // Start at the first assignment. Before then, the partition has no owner, but no consumer is waiting for the partition
-            // either.
+            // Start at the first assignment. Before the first assignment, the partition has no owner, but no consumer is waiting
+            // for it yet.
             let begin = ctx.group.epochs.first().map_or(ctx.model.now(), |(at, _)| *at);
             cells(ctx, &window, y, begin, now, pane);
         } else {
@@ -199,8 +199,8 @@ fn look(ctx: &GroupContext<'_>, ownership: Ownership, is_same: bool) -> (char, S
     }
 }
 
-/// Returns the worst ownership state in a time interval. Overlapping owners are worse than no owner, and no owner is worse than one
-/// owner. If owners follow each other without a gap, the last owner is returned.
+/// Returns the worst ownership state in a time interval. From worst to best, the states are overlapping owners, no owner and one
+/// owner. If ownership changes without a gap, the last owner is returned.
 fn ownership(owned: &OwnedView, from: Instant, end: Instant) -> Ownership {
     let mut holdings: Vec<&Holding> = owned.holdings.iter().filter(|holding| holding.overlaps(from, end)).collect();
     let Some(last) = holdings.last().copied() else { return Ownership::None };

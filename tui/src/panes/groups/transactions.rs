@@ -29,7 +29,7 @@ pub(super) fn preferred_rows(model: &Model) -> i32 {
     if ids == 0 { 0 } else { i32::try_from(shown).unwrap_or(i32::MAX / 4).saturating_add(FRAME) }
 }
 
-/// The column positions within a transaction row. Numbers are right-aligned and end just before their position.
+/// The column positions within a transaction row. Numbers are right-aligned, so each number ends just before the given column.
 struct TransactionColumns {
     state: i32,
     producer: i32,

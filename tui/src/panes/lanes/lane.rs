@@ -16,7 +16,7 @@ use crate::screen::theme;
 const MARK_COLUMN: i32 = 1;
 /// The column at which a replica's name and its status text start.
 const NAME_COLUMN: i32 = 3;
-/// The highest epoch that gets a label. A label is two columns wide, so it holds only one digit.
+/// The highest epoch for which a label is drawn. A label is two columns wide, so it holds only one digit.
 const LABELLED_EPOCH_MAX: u32 = 9;
 
 /// The state of a record, ordered from best to worst.
@@ -32,7 +32,7 @@ enum State {
     /// The record belongs to an open transaction.
     Undecided,
     Diverged,
-    /// The record was removed since the previous key event.
+    /// The record has been removed since the previous key event.
     Removed,
 }
 
@@ -281,7 +281,7 @@ fn with_key(ctx: &LaneContext<'_>, state: State, cell: &Cell<'_>) -> String {
     format!("{open}{}{key}{}{close}", blanks(free / 2), blanks(free - free / 2))
 }
 
-/// Draws the records that were removed since the previous key event, if their cells are blank.
+/// Draws the records that have been removed since the previous key event, if their cells are blank.
 fn ghosts(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let scale = &ctx.scale;
     let Some(before) = ctx.before.and_then(|before| before.replica(replica.broker)) else { return };
@@ -318,7 +318,7 @@ fn deleted(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &Replica
     }
 }
 
-/// Draws the records at a width of one column. If several records share a column, the column shows their worst state.
+/// Draws each record in a single column. If several records share a column, the column shows their worst state.
 fn narrow_cells(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let scale = &ctx.scale;
     let mut worst: Option<(i32, State, u32)> = None;
@@ -377,8 +377,8 @@ fn numbers_column(pane: &Pane<'_>) -> i32 {
     pane.width() - RIGHT + 2
 }
 
-/// Draws the log end offset and the high watermark at the right edge. A third row shows the last stable offset or the log start
-/// offset.
+/// Draws the log end offset and the high watermark at the right edge. If there is a third row, it shows the last stable offset or
+/// the log start offset.
 fn numbers(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, rows: i32, replica: &ReplicaView) {
     let x = numbers_column(pane);
     if rows >= 2 {

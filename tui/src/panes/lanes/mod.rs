@@ -372,7 +372,7 @@ fn draw_partition(model: &Model, shown: &RecordedPartition, future: Option<&str>
     }
 }
 
-/// Returns the offset of the acknowledged record that is already lost or most at risk.
+/// Returns the offset of an acknowledged record that is lost or, if none is lost, of the record that is most at risk.
 #[must_use]
 pub fn at_risk(partition: &PartitionView) -> Option<Offset> {
     rows::risks(partition).first().map(Risk::offset)

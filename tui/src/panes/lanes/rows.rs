@@ -68,8 +68,8 @@ struct EpochRange {
     end: Offset,
 }
 
-/// Returns the epoch ranges of the visible offsets. A compacted gap has a known epoch if the records on both sides have the same
-/// epoch, or if the record after the gap has epoch 0.
+/// Returns the epoch ranges of the visible offsets. The epoch of a gap left by compaction is known if the records on both sides
+/// share an epoch, or if the next record has epoch 0.
 fn runs(scale: &Scale, replica: &ReplicaView) -> Vec<EpochRange> {
     let (from, end) = (scale.from.max(replica.start), scale.end.min(replica.end));
     let mut runs: Vec<EpochRange> = Vec::new();
@@ -190,7 +190,7 @@ pub(super) fn risks(partition: &PartitionView) -> Vec<Risk> {
     risks
 }
 
-/// Draws a record at risk, starting at row `y` and using at most `rows` rows. Returns the number of rows used.
+/// Draws an at-risk record, starting at row `y` and using at most `rows` rows. Returns the number of rows used.
 pub(super) fn risk(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, (y, rows): (i32, i32), risk: &Risk) -> i32 {
     let names = &ctx.model.recording.names;
     let key = risk.acked.key.as_ref().map_or_else(String::new, |key| format!(" ({})", ctx.keys.kind.words(key, 12)));

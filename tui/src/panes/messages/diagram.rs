@@ -3,8 +3,8 @@
 //! A row holds one event and the related events in the same process, such as a message delivery with its effects or several
 //! consecutive sends. A row never spans the cursor.
 //!
-//! Invariant: the diagram is a pure function of the run, the cursor and the window size. Computing it takes time that depends on
-//! the window size, not on the length of the run.
+//! Invariant: the diagram is a pure function of the run, the cursor and the window size. The time needed to compute the diagram
+//! depends on the window size, not on the length of the run.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -19,9 +19,9 @@ use tribunal::trace::narration::label::{self, LabelContext};
 
 /// The minimum time between two rows for the gap to be shown as a separate pause row.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
-/// The number of events that are read per row. A row with more events is split.
+/// The number of events that are read per row. A row that exceeds this limit is split.
 const EVENTS_PER_ROW: usize = 16;
-/// The number of steps before the window that are searched for messages that stay in flight throughout the window.
+/// The number of steps to look back from the window to find messages that stay in flight throughout it.
 const SEARCHED: usize = 256;
 /// The maximum number of columns for in-flight messages on one side of a process's vertical line. Any further messages share the
 /// last column.
@@ -62,7 +62,7 @@ pub enum ProcessLane {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiagramRow {
-    /// The first and last events of the row (inclusive). A pause row uses the steps of the row after it.
+    /// The first and last events of the row (inclusive). A pause row has the same steps as the next row.
     pub first: Step,
     pub last: Step,
     pub at: Instant,
@@ -230,7 +230,7 @@ impl<'a> DiagramWindow<'a> {
     fn choose_lanes(self, groups: &[EventGroup<'a>]) -> Vec<ProcessLane> {
         let now = groups.iter().position(|group| group.side == Ordering::Equal).unwrap_or(0);
         let mut nearest: Vec<usize> = (0..groups.len()).collect();
-        // Rows after the cursor count as twice as far from the cursor, because past events matter more.
+        // Double the distance of rows after the cursor, because past events matter more.
         nearest.sort_by_key(|index| if *index > now { (index - now) * 2 } else { now - index });
         let mut taking_part: Vec<ProcessId> = Vec::new();
         for event in nearest.into_iter().filter_map(|index| groups.get(index)).flat_map(|group| &group.events) {

@@ -278,7 +278,7 @@ fn label(pane: &mut Pane<'_>, columns: LaneColumns, flight: &DiagramArrow, y: i3
     }
 }
 
-/// Returns the first label that fits. If none fits, the last label is truncated.
+/// Returns the first label that fits. If no label fits, the last label is truncated.
 fn fitting(words: &[String], room: i32) -> String {
     let fits = words.iter().find(|words| width(words) <= room);
     fits.cloned().unwrap_or_else(|| shortened(words.last().map_or("", String::as_str), room))
@@ -321,7 +321,8 @@ fn state(pane: &mut Pane<'_>, columns: LaneColumns, y: i32, side: Ordering, note
         pane.put_left_of(x - 1, y, &before, style);
         pane.put(from, y, &after, style);
     } else if let Some(last) = notes.last() {
-        // Show only the last note, which is the result of the earlier notes. Its label may cover the lines of in-flight messages.
+        // Show only the last note, which is the result of the earlier notes. The note's label may cover the lines of in-flight
+        // messages.
         let edge = pane.width();
         let mut is_free = |x: &i32| pane.is_blank(*x, x + 1, y) || pane.has(*x, y, WAITING);
         // Start one space after the process's vertical line or after a message's arrow.

@@ -16,11 +16,11 @@ use tribunal::ids::{ProcessId, Step, TopicId, TopicPartition};
 use tribunal::time::Duration;
 use tribunal::trace::{Names, fold};
 
-/// The maximum time between a delivery and its direct effect. A later effect comes from a timer that the delivery set. For example,
-/// a broker's last heartbeat is also recorded as the cause of its fencing.
+/// The maximum time between a delivery and its direct effect. Any effect after this interval is caused by a timer that was set
+/// during the delivery. For example, a broker's last heartbeat is also recorded as the cause of its fencing.
 const EFFECT_MAX: Duration = Duration::from_millis(100);
 
-/// The categories of routine messages that the heading counts.
+/// The categories of routine messages that are counted in the heading.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Routine {
     Heartbeat,

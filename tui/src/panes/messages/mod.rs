@@ -1,7 +1,7 @@
 //! The Messages view, which is a sequence diagram. Each process has a lane, time runs downward, and messages are lines between the
 //! lanes.
 //!
-//! * [`index`] is built once per run. It records where each message was delivered or lost, and which messages are important.
+//! * [`index`] is built once per run. The index stores where each message was delivered or lost, and which messages are important.
 //! * [`diagram`] computes the rows, lanes and messages around the cursor.
 //! * [`words`] formats messages and events as labels of two or three words.
 //! * [`draw`](mod@draw) renders the diagram.

@@ -8,7 +8,7 @@ use tribunal::trace::narration::caption::{Action, Badge, Caption, CommitOrder};
 use super::{Teller, note, role, rounded};
 use crate::scene::moment::{Act, FLIGHT, Flying, MomentKind, NEXT, Node, Seen, Spot};
 
-/// The minimum delay between sending and processing a record for the caption to mention the delay.
+/// A caption mentions the delay between sending and processing a record only if the delay is at least this long.
 const LATE: Duration = Duration::from_secs(1);
 
 impl Teller<'_> {

@@ -7,7 +7,7 @@
 use super::excerpts::Excerpt;
 use super::{excerpts, pages};
 
-/// The start of the line that contains an output's command.
+/// The prefix of the line that shows which command produced an output.
 pub const PROMPT: &str = "$ ";
 
 /// The sentence between a command and an excerpt of its output.
