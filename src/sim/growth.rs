@@ -18,7 +18,7 @@ impl World {
     /// Adds a scenario's new clients, along with its commands and faults from time `from` onward. The scenario must also contain
     /// all existing processes with their current IDs.
     pub(crate) fn grow(&mut self, scenario: &Scenario, from: Instant) {
-        assert!(from > self.now, "additions to a running simulation must be in the future");
+        assert!(from > self.now, "anything added to a running simulation must be scheduled in the future");
         self.outside.inputs.note(|| WorldInput::Grow { text: scenario.text.clone(), from });
         let setup = Arc::new(Setup::new(scenario));
         let known = self.slots.0.len();

@@ -40,7 +40,7 @@ impl ProcessIndex {
 }
 
 /// The state machine of a simulated process.
-#[allow(clippy::large_enum_variant, reason = "there are few processes, and most turns belong to the large `Node` variant")]
+#[allow(clippy::large_enum_variant, reason = "there are few processes, and the large `Node` variant is the one used most often")]
 #[derive(Clone, Debug)]
 pub enum Process {
     /// A broker, a controller, or a server with both roles.

@@ -237,7 +237,7 @@ fn warnings(scenario: &Scenario, summary: &RunSummary, checks: &[CheckResult]) -
         warnings.push(format!("this fault had no effect: {}", fault.text));
     }
     for pin in &summary.unmet_pins {
-        warnings.push(format!("this pinned choice was never reached in the run: {}", scenario.pin_text(pin)));
+        warnings.push(format!("the run never reached this pinned choice: {}", scenario.pin_text(pin)));
     }
     for check in checks.iter().filter(|check| check.decides && check.status == Status::AtRisk) {
         warnings.push(format!("{} is at risk at the end of the run: {}", check.name, check.detail));

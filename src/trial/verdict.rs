@@ -107,7 +107,7 @@ pub(super) fn unjudged_warning(met: Option<bool>, checks: &[CheckResult]) -> Opt
     let is_unnoticed = met.is_none() && !broken.is_empty();
     is_unnoticed.then(|| {
         format!(
-            "the run violated {}, but the scenario declares no expected result, so the run fails only with --strict",
+            "the run violated {}, but the scenario declares no expected result, so this counts as a failure only with --strict",
             check_names(&broken)
         )
     })

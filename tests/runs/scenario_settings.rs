@@ -222,7 +222,7 @@ fn pins_are_read_and_written_alike() {
     assert_eq!(pinned.pins, [pin]);
     for (wrong, message) in [
         ("", "`` does not specify an outcome"),
-        ("= drop", "the kind of choice is missing"),
+        ("= drop", "the choice type (KIND) is missing"),
         ("loss = drop", "`loss` requires a process"),
         ("loss b1 fetch = drop", "`loss` requires a sender and a receiver"),
         ("loss b1->b2 = drop", "`loss` requires a message type"),

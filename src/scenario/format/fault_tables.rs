@@ -15,7 +15,7 @@ pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
         may("at", Shape::Time, "The time at which the fault fires."),
         may("after", Shape::Text, crate::scenario::reader::trigger::FORMS),
         may("delay-after", Shape::Time, "The delay between the `after` event and the fault. Default: 0s."),
-        may("crash", Shape::Side, "Kills these processes. Data that they have already written to disk is not lost."),
+        may("crash", Shape::Side, "Kills these processes. Data already written to disk is not lost."),
         may("power-off", Shape::Side, "Powers off these servers. Data that was not synced is lost."),
         may("replace-disk", Shape::Side, "Powers off these servers and replaces their disks."),
         may("shutdown", Shape::Side, "Starts a controlled shutdown of these servers, or closes these consumers."),
@@ -38,7 +38,7 @@ pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
         may(
             "flap-every",
             Shape::Time,
-            "Makes the network partition intermittent, so that the links alternate between down and up at this interval.",
+            "Makes the network partition intermittent: the links go down and come back up at this interval.",
         ),
         may("loss", Shape::Table(&SHARE), "Drops a percentage of messages."),
         may("delay", Shape::Table(&SLOW), "Delays messages."),
@@ -78,7 +78,7 @@ pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
 
 pub(in crate::scenario) const SHARE: TableSpec = TableSpec {
     title: "`loss` or `duplicate`",
-    doc: "Selects messages by sender and receiver, and sets the percentage of those messages that the fault affects.",
+    doc: "The messages that the fault affects, selected by sender, receiver and percentage.",
     keys: &[
         must("from", Shape::Side, "The processes that send the messages."),
         must("to", Shape::Side, "The processes that receive the messages."),
@@ -90,7 +90,7 @@ pub(in crate::scenario) const SHARE: TableSpec = TableSpec {
 
 pub(in crate::scenario) const SLOW: TableSpec = TableSpec {
     title: "`delay`",
-    doc: "Selects messages by sender and receiver, and sets the delay for those messages.",
+    doc: "A delay for messages, which are selected by sender and receiver.",
     keys: &[
         must("from", Shape::Side, "The processes that send the messages."),
         must("to", Shape::Side, "The processes that receive the messages."),

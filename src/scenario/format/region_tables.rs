@@ -28,8 +28,8 @@ pub(in crate::scenario) const LINE: TableSpec = TableSpec {
         may(
             "distance",
             Shape::Time,
-            "The round-trip time between the clusters. Default: the value in the other cluster's file, or otherwise 0s.",
+            "The round-trip time between the clusters. Default: the value in the other cluster's file, or 0s if unset.",
         ),
-        may("from", NAME, "The name of this cluster, which saved sessions specify explicitly. Default: the scenario's name."),
+        may("from", NAME, "The name of this cluster. Saved sessions always include this key. Default: the scenario's name."),
     ],
 };

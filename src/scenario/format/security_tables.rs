@@ -7,7 +7,7 @@ const RIGHTS: Shape = Shape::Either(&[Shape::Text, Shape::List(&Shape::Text)]);
 
 /// The `user` key, which every kind of client table has.
 pub(in crate::scenario) const CLIENT_USER: KeySpec =
-    may("user", Shape::Text, "The user from [[users]] that the client authenticates as. Default: ANONYMOUS.");
+    may("user", Shape::Text, "The client's user name, which must be defined in [[users]]. Default: ANONYMOUS.");
 
 pub(in crate::scenario) const USER: TableSpec = TableSpec {
     title: "[[users]]",

@@ -27,7 +27,7 @@ pub(in crate::scenario) const VARY: TableSpec = TableSpec {
     title: "[[vary]]",
     doc: "A setting whose value is chosen randomly for each seed.",
     keys: &[
-        must("setting", Shape::Text, "The name of the setting, such as `producer.p1.acks`. The names are the same as for --set."),
+        must("setting", Shape::Text, "The name of the setting, such as `producer.p1.acks`. Use the same names as with --set."),
         must(
             "values",
             Shape::List(&VALUE),
@@ -125,7 +125,7 @@ pub(in crate::scenario) const CLUSTER: TableSpec = TableSpec {
         ),
         may("combined", Shape::Truth, "Whether the first brokers also act as the voting controllers (combined mode)."),
         may("racks", Shape::List(&Shape::Text), "The rack of each broker."),
-        may("controller-racks", Shape::List(&Shape::Text), "The rack of each controller, starting with the voters."),
+        may("controller-racks", Shape::List(&Shape::Text), "The rack of each controller. List the voters first."),
         may(
             "kafka",
             Shape::Words(Release::WORDS),
@@ -227,8 +227,8 @@ pub(in crate::scenario) const CLOCK: TableSpec = TableSpec {
     title: "[[clocks]]",
     doc: "A clock that is skewed or drifting from the start of the run.",
     keys: &[
-        must("process", Shape::Text, "The process that owns the clock, such as b1, k1 or the ID of a client."),
-        may("offset", Shape::Shift, "The amount by which the wall clock is ahead, such as \"2h\" or \"-90s\"."),
+        must("process", Shape::Text, "The process whose clock is affected, such as b1, k1 or a client ID."),
+        may("offset", Shape::Shift, "The wall clock's offset from the true time, such as \"2h\" or \"-90s\"."),
         may(
             "drift-ppm",
             Shape::Whole(-DRIFT_MAX, DRIFT_MAX),

@@ -137,7 +137,7 @@ pub(in crate::scenario) fn default_promise(
 /// Returns the entry of `values` that corresponds to `text`. The caller must ensure that `text` is in the `words` list.
 fn word<T: Copy>(text: &str, words: &[&str], values: &[T]) -> T {
     let index = words.iter().position(|word| *word == text);
-    index.and_then(|index| values.get(index).copied()).expect("the word was validated against its shape")
+    index.and_then(|index| values.get(index).copied()).expect("the value was already validated against the schema")
 }
 
 /// Parses a consumer's `do` list.

@@ -165,7 +165,7 @@ fn transaction_call(table: &ReadTable<'_>, scope: &NamesInScope) -> Read<(Instan
     let at = scope.moment(&table.need("at"))?;
     let call = table.need("call");
     let index = CALL_WORDS.iter().position(|word| *word == call.written());
-    let called = index.and_then(|index| CALLS.get(index).copied()).expect("the word was validated against its shape");
+    let called = index.and_then(|index| CALLS.get(index).copied()).expect("the value was already validated against the schema");
     let offsets = table.get("offsets").map(|item| consumed_offsets(&item, scope)).transpose()?;
     if offsets.is_some() != (called == TransactionCall::SendOffsets) {
         let help = "`send-offsets` takes a key such as offsets = { group = \"g1\", partition = \"orders-0\", offset = 5 }";

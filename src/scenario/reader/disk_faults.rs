@@ -58,7 +58,7 @@ pub(in crate::scenario) fn disk(item: &KeyItem<'_>, scope: &NamesInScope) -> Rea
     let targets = side(scope, &of, AllowedTargets::Server)?;
     let word = table.need("fault");
     let index = DISK_WORDS.iter().position(|other| *other == word.written());
-    let fault = index.and_then(|index| FAULTS.get(index).copied()).expect("the word was validated against its shape");
+    let fault = index.and_then(|index| FAULTS.get(index).copied()).expect("the value was already validated against the schema");
     let named = table.get("file");
     let file = named.as_ref().map(|item| failing(item, scope)).transpose()?;
     let stall = table.or("stall", STALL, KeyItem::time)?;

@@ -230,7 +230,7 @@ fn end(
     // First check whether the fault's end is specified with the wrong key, such as `heal-after` for a pause. That error is more
     // helpful than reporting that the correct key is missing.
     for other in [Ending::Restart, Ending::Resume, Ending::Heal] {
-        let key = other.key().expect("each of these endings has a key");
+        let key = other.key().expect("restart, resume and heal each have a scenario key");
         if let Some(item) = table.get(key).filter(|_| other != ending) {
             return Err(misplaced(&item, action, ending));
         }

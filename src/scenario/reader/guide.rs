@@ -24,7 +24,7 @@ pub(in crate::scenario) const GUIDE: TableSpec = TableSpec {
         may("after", Shape::Text, trigger::FORMS),
         must("text", Shape::Text, "The text to show when the guide pauses the run."),
         may("ask", Shape::Text, measure::FORMS),
-        may("by", Shape::Time, "The time that the question asks about. Default: the end of the run."),
+        may("by", Shape::Time, "The point in time that the question refers to. Default: the end of the run."),
         may("question", Shape::Text, "Custom wording for the question."),
         may("try", Shape::Settings, "Settings that lead to a different answer to the question, in the same syntax as --set."),
     ],

@@ -110,7 +110,7 @@ fn only(table: &ReadTable<'_>) -> Read<(Option<MessageSpec>, String)> {
         };
     };
     let is_response = responses.map_or(Ok(false), |item| item.truth())?;
-    let api = api_of(item.written()).expect("the word was validated against its shape");
+    let api = api_of(item.written()).expect("the value was already validated against the schema");
     let suffix = if is_response { "-response" } else { "" };
     Ok((Some(MessageSpec { api, is_response }), format!(" {}{suffix}", item.written())))
 }

@@ -78,7 +78,7 @@ fn parse(scope: &NamesInScope, text: &str) -> Result<Pin, PinError> {
         return Err((format!("`{text}` does not specify an outcome"), form()));
     };
     let mut words = left.split_whitespace();
-    let Some(word) = words.next() else { return Err(("the kind of choice is missing".to_owned(), form())) };
+    let Some(word) = words.next() else { return Err(("the choice type (KIND) is missing".to_owned(), form())) };
     let kind = kind(word)?;
     let Some(who) = words.next() else { return Err((format!("`{word}` requires a process"), form())) };
     let (who, whom) = match who.split_once("->") {

@@ -224,7 +224,7 @@ fn distance(item: &KeyItem<'_>) -> Read<Duration> {
     if distance > DISTANCE_MAX {
         return Err(item
             .bad("a distance must be at most 10s")
-            .help("a distance is a round-trip time, which is about \"70ms\" across a continent"));
+            .help("a distance is a round-trip time, such as \"70ms\" across a continent"));
     }
     Ok(distance)
 }

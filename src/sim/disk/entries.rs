@@ -49,7 +49,7 @@ impl Entries {
                 index
             }
         };
-        &mut self.files.get_mut(index).expect("the file was just found or created at this index").1
+        &mut self.files.get_mut(index).expect("the file at this index was just looked up or created").1
     }
 
     /// Stores a file under `name` and returns the file that was replaced, if any.

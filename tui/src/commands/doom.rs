@@ -41,7 +41,7 @@ pub(super) fn print(recorded: &RecordedRun, name: &str) -> Result<ExitVerdict, P
         ));
     };
     output::line(&format!(
-        "{check}: number of violations in {futures} reruns from each point in time, each with different random choices"
+        "{check}: number of violations in {futures} randomized reruns from each point in time"
     ))?;
     for moment in moments {
         let bar = "█".repeat(usize::try_from(moment.failing * BAR / futures).unwrap_or(0));

@@ -130,7 +130,7 @@ fn show(page: &Page, path: &str, no_browser: bool, public: Option<&str>) -> Resu
     let host = server.server_addr().to_string();
     let address = format!("http://{host}/{path}");
     output::line(&address)?;
-    output::line(&format!("Press Ctrl-C to stop the server. It also stops after {IDLE_MINUTES} minutes without a request."))?;
+    output::line(&format!("The server stops when you press Ctrl-C, or after {IDLE_MINUTES} minutes without a request."))?;
     if !no_browser && let Err(error) = open::that_detached(&address) {
         output::line(&format!("Could not start a browser ({error}). Open the URL above manually."))?;
     }

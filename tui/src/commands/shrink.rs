@@ -107,7 +107,7 @@ impl Shrink {
         let violated = outcome.checks.iter().find(|check| check.decides && check.status == tribunal::Status::Violated);
         let first = trial::failures(scenario, &outcome.checks).next().or(violated);
         let first = first.ok_or_else(|| {
-            let help = "to shrink a problem that no guarantee covers, use `--lost`, `--duplicates` or `--waited 10s`";
+            let help = "to shrink a run that violates no guarantee, use `--lost`, `--duplicates` or `--waited 10s`";
             Problem::with_help(format!("seed {seed:#x} of {} violates no check", scenario.name), help)
         })?;
         Ok(Goal::Violated(first.name.to_owned()))

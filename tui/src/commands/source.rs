@@ -164,7 +164,7 @@ pub(crate) fn find_file(name: &str) -> Result<ScenarioFile, Problem> {
     if name.contains('/') || name.ends_with(".toml") {
         return Ok(ScenarioFile::load(Path::new(name))?);
     }
-    Err(Problem::with_help(format!("no scenario or file is named `{name}`"), suggestion(name)))
+    Err(Problem::with_help(format!("there is no scenario or file named `{name}`"), suggestion(name)))
 }
 
 pub(crate) fn kind_word(kind: ScenarioKind) -> &'static str {

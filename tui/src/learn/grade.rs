@@ -221,7 +221,7 @@ fn judge_said(
     };
     let values = vec![ExpectedValue { ask: ask.to_owned(), by: None, is: format!("= {said}") }];
     let judged = judge(exercise, &Goal { values, is_of_one_run: true, ..goal.clone() }, answer, first_seed, None)?;
-    let found = format!("your answer has {key} = {said}, but the run with your settings gives a different number");
+    let found = format!("your answer sets `{key}` to {said}, but the run with your settings gives a different number");
     Ok(Judged { miss: judged.miss.map(|miss| Miss { found, steps: Vec::new(), ..miss }), ..judged })
 }
 
@@ -465,7 +465,7 @@ fn value<'a>(goal: &Goal, scenario: &Scenario, outcome: &Outcome) -> Option<Foun
         let answer = guide.moments.iter().find(|moment| moment.text == marker(index)).and_then(|moment| moment.question.as_ref());
         let Some(answer) = answer.map(|question| &question.answer) else {
             // With these settings, the query refers to something that does not exist, such as a missing partition.
-            let text = format!("the value \"{}\" does not exist with these settings", value.ask);
+            let text = format!("the query \"{}\" has no result with these settings", value.ask);
             return Some(FoundFault { text, rule: None, where_from: EvidenceSource::Value(Vec::new()) });
         };
         let is_met = wanted::is_met(&value.is, &answer.right);

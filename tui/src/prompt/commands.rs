@@ -113,7 +113,7 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
             ),
             usage("produce TOPIC --key KEY --tombstone", "sends a tombstone (a record with a null value)"),
             usage("produce TOPIC --transactional-id ID VALUE", "sends a record in a transaction, starting one if none is open"),
-            usage("produce TOPIC", "sends one record per line until an empty line (or EOF with <<EOF)"),
+            usage("produce TOPIC", "sends each line as a record, up to a blank line (EOF with <<EOF)"),
         ],
     )
     .options(produce::OPTIONS),

@@ -35,7 +35,7 @@ pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
         ([topic], false) => {
             if let Some(option) = ["key", "partition", "header"].into_iter().find(|option| options.has(option)) {
                 return Err(CommandError::invalid(format!(
-                    "--{option} applies to a single record, so the record's value is required"
+                    "--{option} applies to a single record, so you must specify the record's value"
                 )));
             }
             return Ok(LineAction::SendLines(LineProducer { topic: (*topic).to_owned(), config, ..LineProducer::default() }));
@@ -101,7 +101,7 @@ fn line_producer(options: &mut Options) -> Result<LineProducer, CommandError> {
     };
     properties.note_unused(options);
     if options.has("sync") {
-        options.notes.push("--sync has no effect because the shell's producer always waits for each record".to_owned());
+        options.notes.push("--sync has no effect because the shell's producer already sends records synchronously".to_owned());
     }
     if let Some(class) = options.get("line-reader").filter(|class| *class != "org.apache.kafka.tools.LineMessageReader") {
         return Err(CommandError::invalid(format!("ClassNotFoundException: {class}")));

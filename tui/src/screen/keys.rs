@@ -258,7 +258,7 @@ const BOOK_KEYS: [(KeyContext, &str, &str); 5] = [
         "Keys in a menu",
         "`f` opens the what-if menu of settings and faults, and `e` opens the menu of event types.",
     ),
-    (KeyContext::Prompt, "Keys at a prompt", "To open a prompt, press `:` or `/`, or choose \"any other setting\" after `f`."),
+    (KeyContext::Prompt, "Keys at a prompt", "To open a prompt, press `:` or `/`, or press `f` and choose \"any other setting\"."),
     (
         KeyContext::Question,
         "Keys at a question",
@@ -268,7 +268,7 @@ const BOOK_KEYS: [(KeyContext, &str, &str); 5] = [
     (
         KeyContext::Answer,
         "Keys at an answer",
-        "An answer lists the steps that support it. Press a step's letter to go to that step.",
+        "Each answer lists the steps that show why it is correct. Press a step's letter to go to that step.",
     ),
 ];
 

@@ -114,7 +114,7 @@ pub(crate) fn read(path: &Path) -> Result<ReadResults, Problem> {
             break;
         }
         if !line.ends_with(b"\n") {
-            read.notes.push(format!("the last line of {name} is incomplete, because the search was stopped while writing it"));
+            read.notes.push(format!("the last line of {name} is incomplete, because the search was stopped during a write"));
             break;
         }
         let text = String::from_utf8_lossy(&line);

@@ -112,7 +112,7 @@ impl Report<'_> {
         }
         if let Some(worst) = batch.losses.iter().rev().max_by_key(|loss| loss.records) {
             line(&format!(
-                "\n! {} lost acknowledged records. A loss fails a run only if a guarantee covers the record. The worst run lost {}:",
+                "\n! {} lost acknowledged records. A loss is a failure only if it violates a guarantee. The worst run lost {}:",
                 runs(number(batch.losses.len())),
                 worst.records
             ))?;

@@ -50,7 +50,7 @@ pub(super) fn watch(course: &mut StudentCourse, exercise: &Exercise) -> Result<E
         if is_entered()? {
             match &shown {
                 Some(run) => signals.left_to(|| Watch::of_run(run).execute().map(drop))?,
-                None => output::line("This result has no run to open.")?,
+                None => output::line("There is no run to open for this result.")?,
             }
         }
     }

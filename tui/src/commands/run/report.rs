@@ -91,7 +91,7 @@ impl Report<'_> {
         let counts = &outcome.counts;
         let pending = counts.sends.saturating_sub(counts.acked + counts.unknown + counts.failed);
         if pending > 0 {
-            printer.text(Color::Plain, &format!("{} had no response when the run ended.", counted(pending, "send")))?;
+            printer.text(Color::Plain, &format!("{} had not received a response when the run ended.", counted(pending, "send")))?;
         }
         printer.text(Color::Plain, &measurements(scenario, outcome))?;
         printer.text(Color::Plain, &self.check_counts())?;
@@ -160,7 +160,7 @@ impl Report<'_> {
                 let effect = match verdict.producer() {
                     Some(_) if self.scenario.producers.len() == 1 => "This run then loses nothing:".to_owned(),
                     Some(producer) => format!("With this fix, {producer} loses no records in this run:"),
-                    None => "The check then passes in this run:".to_owned(),
+                    None => "With this fix, the check passes in this run:".to_owned(),
                 };
                 printer.row(Color::Plain, "  Fix    ", &format!("Set {}. {effect}", fix.settings.join(" and ")))?;
             }

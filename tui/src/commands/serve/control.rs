@@ -105,7 +105,7 @@ impl Control {
 }
 
 /// Accepts connections and handles each on a separate thread, because a program may be idle for a long time between commands.
-#[allow(clippy::disallowed_methods, reason = "these threads wait for external programs and do not affect any run")]
+#[allow(clippy::disallowed_methods, reason = "these threads only wait for external programs, so runs stay deterministic")]
 fn serve<S: Read + Write + Send + 'static>(
     accept: impl Fn() -> std::io::Result<S> + Send + 'static,
     copy: fn(&S) -> std::io::Result<S>,

@@ -50,7 +50,7 @@ impl ConsoleLines {
     }
 
     /// Starts reading standard input.
-    #[allow(clippy::disallowed_methods, reason = "the thread waits for input and does not affect any run")]
+    #[allow(clippy::disallowed_methods, reason = "the thread only waits for input, so runs stay deterministic")]
     pub(super) fn read(caller: &Caller, session: &dyn Console) -> Self {
         let (sender, lines) = channel();
         let caller = caller.clone();

@@ -253,7 +253,7 @@ pub(super) fn print_refusals(caller: &Caller) {
 
 /// Opens the terminal UI to show the events that the session has recorded so far. The UI runs on a separate thread so that clients
 /// are still served. The next prompt appears when the UI is closed.
-#[allow(clippy::disallowed_methods, reason = "the terminal UI blocks on keyboard input, which must not block the cluster")]
+#[allow(clippy::disallowed_methods, reason = "the cluster must keep running while the terminal UI waits for keyboard input")]
 fn watch(session: &mut dyn Console, lines: &ConsoleLines) -> Result<(), Problem> {
     let file = std::env::temp_dir().join(format!("tribunal-{}.trace", std::process::id()));
     let saved = session.save_trace(&file);

@@ -103,7 +103,7 @@ fn handle_interrupts(session: &PromptSession) -> Result<(), Problem> {
 /// Restores the terminal settings if the program is terminated while a line is being edited. Otherwise, the terminal would stop
 /// echoing input.
 #[cfg(unix)]
-#[allow(clippy::disallowed_methods, reason = "the thread waits for signals and does not affect any run")]
+#[allow(clippy::disallowed_methods, reason = "the thread only waits for signals, so runs stay deterministic")]
 fn give_back_terminal() -> Result<(), Problem> {
     use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
     use signal_hook::consts::{SIGHUP, SIGQUIT, SIGTERM};

@@ -107,7 +107,7 @@ fn of_function(
         "kafka" => {
             let miss = Miss {
                 found: format!("Your function still calls the built-in `{}`.", task.function),
-                why: "The starter calls the built-in function as a placeholder. Replace that call with your own code.".to_owned(),
+                why: "The starter code calls the built-in function as a placeholder. Replace the call with your code.".to_owned(),
                 ..Miss::default()
             };
             own.miss = Some(miss.clone());

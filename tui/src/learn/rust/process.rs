@@ -121,7 +121,7 @@ impl ProcessFailure {
     fn memory(question: &str, printed: String) -> Self {
         Self {
             found: format!("Your function tried to allocate more than 256 MB of memory{}", situation(question)),
-            why: "A collection probably grows without bound. Check the loop that adds to it.",
+            why: "A collection probably grows without bound. Check any loop that adds elements to a collection.",
             printed,
         }
     }
@@ -129,7 +129,7 @@ impl ProcessFailure {
     fn slow(question: &str, printed: String) -> Self {
         Self {
             found: format!("Your function did not return within 2 s{}", situation(question)),
-            why: "Your function probably has an infinite loop. Check what changes in each iteration.",
+            why: "Your function probably has an infinite loop. Check that every loop makes progress toward its exit condition.",
             printed,
         }
     }

@@ -71,7 +71,7 @@ fn moves(partition: &PartitionView) -> String {
         words.push_str(&format!(" Reassignment: adding {}, removing {}.", truth.adding, truth.removing));
     }
     if !truth.elr.is_empty() {
-        words.push_str(&format!(" The replicas in the ELR {} are also electable.", truth.elr));
+        words.push_str(&format!(" The replicas in the ELR {} can also be elected.", truth.elr));
     }
     words
 }

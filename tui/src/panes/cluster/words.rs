@@ -43,9 +43,9 @@ fn list(names: &[String]) -> String {
 fn controller(model: &Model) -> Statement {
     let names = &model.recording.names;
     match model.view.quorum_leader() {
-        None => problem("There is no active controller, so no partition can elect a new leader.".to_owned()),
+        None => problem("There is no active controller, so no partition can get a new leader.".to_owned()),
         Some((leader, _)) if model.view.process(leader).is_some_and(ProcessView::is_dead) => {
-            problem(format!("The active controller {} is down, so no partition can elect a new leader.", names.process(leader)))
+            problem(format!("The active controller {} is down, so no partition can get a new leader.", names.process(leader)))
         }
         Some((leader, _)) => normal(format!("{} is the active controller, which elects partition leaders.", names.process(leader))),
     }
