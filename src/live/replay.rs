@@ -11,7 +11,7 @@ use thiserror::Error;
 
 use super::outside::run_facts;
 use super::session_file::{BYTES_MAX, KIND, SessionPart, check_value};
-use crate::event::Fact;
+use crate::event::{Fact, LogFact, ReplicaFact, WorldFact};
 use crate::event::canonical::Field as _;
 use crate::ids::Step;
 use crate::scenario::{self, Scenario, ScenarioError};
@@ -220,10 +220,24 @@ impl Replayed {
     /// Compares the next event with its recorded hash. Returns the step number as an error if the event differs or is missing.
     fn check(&mut self, value: u32) -> Result<(), Step> {
         let (event, source) = self.unchecked.pop_front().ok_or(self.world.next_step())?;
-        let (step, is_same) = (event.step, check_value(&event, &mut self.buffer) == value);
+        // The wording of an error may differ between releases, and the hash covers it. If a different error occurred, the following
+        // events reveal the divergence.
+        let (step, is_same) = (event.step, check_value(&event, &mut self.buffer) == value || has_error_message(&event.fact));
         self.checked.push((event, source));
         if is_same { Ok(()) } else { Err(step) }
     }
+}
+
+/// Returns whether an event contains an error message that is meant for people.
+fn has_error_message(fact: &Fact) -> bool {
+    matches!(
+        fact,
+        Fact::World(WorldFact::ProcessHalted { .. })
+            | Fact::Replica(ReplicaFact::ReplicaOffline { .. })
+            | Fact::Log(
+                LogFact::LogFenced { .. } | LogFact::LogRefused { .. } | LogFact::LogDirectoryFailed { .. } | LogFact::CleaningFailed { .. }
+            )
+    )
 }
 
 fn read(text: &str) -> Result<Scenario, String> {

@@ -230,7 +230,7 @@ impl ErrorCode {
 
 /// An error from a disk operation or a decoder.
 ///
-/// The message texts are stored in events, so changing them breaks the replay of saved sessions.
+/// The message texts are stored in events, so changing a message changes the trace hash of each run that reports it.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum StorageError {
     /// The file does not exist.

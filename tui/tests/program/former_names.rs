@@ -112,6 +112,16 @@ fn a_search_continues_in_a_results_file_whose_scenario_has_been_reworded() {
 }
 
 #[test]
+fn a_session_replays_in_full_although_an_error_message_has_been_reworded() {
+    let session = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/halt-53c3ee21.session");
+    fs::copy(session, scratch().join("halt.session")).expect("the session file exists");
+    let (status, printed) = tribunal("replay halt.session --trace halt.trace");
+    assert!(status == Some(0) && printed.starts_with("PASSED") && printed.contains("641 events"), "{printed}");
+    let (_, printed) = tribunal("watch halt.trace --narrate");
+    assert!(printed.contains("halts: no `meta.properties` found"), "{printed}");
+}
+
+#[test]
 fn a_stored_answer_may_use_the_former_names_of_acl_settings() {
     let answer = "[set]\n\"user.packer.may\" = \"read topic orders*; read group packers\"\n\
                   \"user.packer.may-not\" = \"read topic orders-secret\"\n";
