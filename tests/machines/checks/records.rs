@@ -198,7 +198,7 @@ fn the_verdict_of_a_lost_acknowledgement_tells_its_story_in_twelve_lines() {
   Removed   at step 82 (0.083s): b1 truncated its log to offset 4 (from 5) to match the leader
   Now       b2 is the leader in epoch 1 and has a different record at that offset (key "6", value "6", epoch 1)
   Cause     With acks=1, the leader responds before any follower has the record.
-  Fix       Try producer.p1.acks=all: the leader then responds only after all in-sync replicas have the record.
+  Fix       Try producer.p1.acks=all: the leader then waits for all in-sync replicas.
             tribunal run lost-ack --seed 0x2A17 --set producer.p1.acks=all
   Replay    tribunal run lost-ack --seed 0x2A17
 "#;

@@ -227,7 +227,7 @@ mod tests {
         for line in
             ["bin/kafka-server-start.sh config/server.properties", "KAFKA_CLUSTER_ID=\"$(bin/kafka-storage.sh random-uuid)\""]
         {
-            assert!(session.execute(line).text.starts_with("not needed"), "{line}");
+            assert!(session.execute(line).text.starts_with("this command is not needed"), "{line}");
         }
     }
 }

@@ -237,10 +237,9 @@ pub fn footer(context: KeyContext) -> Vec<Offer> {
 const BOOK_INTRODUCTION: &str = "\
 # Terminal UI keys and symbols
 
-`tribunal watch 06-lost-ack` opens a run in the terminal UI, and `tribunal open 06-lost-ack` opens the same UI in a browser.
-Press `?` to list the keys. Press `?` again to list the symbols in the current view.
-
-Every event in a run has a step number, and the *cursor* is the step that the screen shows. Most events are routine, such as
+`tribunal watch 06-lost-ack` opens a run in the terminal UI, and `tribunal open 06-lost-ack` opens the same UI in a browser. \
+Press `?` to list the keys. Press `?` again to list the symbols in the current view. \
+Every event in a run has a step number, and the *cursor* is the step that the screen shows. Most events are routine, such as \
 heartbeats and empty fetches. The arrow keys skip routine events and stop at *key events*, such as a send, an election or a crash.
 ";
 

@@ -415,7 +415,7 @@ fn the_book_lists_its_chapters_and_prints_one_as_plain_text() {
         assert!(printed(&list).contains(&format!("  {name} ")), "{name} is not listed");
     }
     let chapter = printed(&tribunal(&["book", "06"]));
-    assert!(chapter.starts_with("6. What an acknowledgement promises\n==="), "{chapter}");
+    assert!(chapter.starts_with("6. What an acknowledgment guarantees\n==="), "{chapter}");
     assert!(chapter.contains("\ntribunal run 06-lost-ack --long\n"), "a command can be copied");
     for mark in ["<!--", "```", "**", "](", "<details>"] {
         assert!(!chapter.contains(mark), "{mark} is left in the text");
@@ -520,6 +520,10 @@ fn results_of_several_machines_are_joined() {
     let folder = scratch("merge");
     let path = |name: &str| folder.join(name).to_string_lossy().into_owned();
     let (first, second) = (path("0.jsonl"), path("1.jsonl"));
+    // `explore` would continue the files of an earlier test run.
+    for file in [&first, &second] {
+        let _ = std::fs::remove_file(file);
+    }
     let part = |shard: &str, file: &str| {
         let output = tribunal(&["explore", "08-cut-leader", "--seeds", "0..6", "--shard", shard, "--results", file]);
         assert_eq!(status(&output), 0, "{}", printed(&output));
