@@ -161,7 +161,8 @@ impl Machine for Node {
         let is_first_life = cx.incarnation() <= Incarnation(1);
         let is_refused = !self.setup.variants.formats_disks.is_on() && !is_first_life;
         if is_refused && matches!(input, Input::Started) && cx.folders().is_empty() {
-            return cx.halt("no `meta.properties` in the log directory: it was not formatted (kafka-storage.sh format)".into());
+            return cx
+                .halt("no `meta.properties` found, so the log directory must be formatted with kafka-storage.sh format".into());
         }
         match &mut self.machine {
             ServerRoles::Broker(broker) => broker.step(input, cx),

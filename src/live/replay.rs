@@ -11,8 +11,8 @@ use thiserror::Error;
 
 use super::outside::run_facts;
 use super::session_file::{BYTES_MAX, KIND, SessionPart, check_value};
-use crate::event::{Fact, LogFact, ReplicaFact, WorldFact};
 use crate::event::canonical::Field as _;
+use crate::event::{Fact, LogFact, ReplicaFact, WorldFact};
 use crate::ids::Step;
 use crate::scenario::{self, Scenario, ScenarioError};
 use crate::sim::assertion::guarded;
@@ -235,7 +235,10 @@ fn has_error_message(fact: &Fact) -> bool {
         Fact::World(WorldFact::ProcessHalted { .. })
             | Fact::Replica(ReplicaFact::ReplicaOffline { .. })
             | Fact::Log(
-                LogFact::LogFenced { .. } | LogFact::LogRefused { .. } | LogFact::LogDirectoryFailed { .. } | LogFact::CleaningFailed { .. }
+                LogFact::LogFenced { .. }
+                    | LogFact::LogRefused { .. }
+                    | LogFact::LogDirectoryFailed { .. }
+                    | LogFact::CleaningFailed { .. }
             )
     )
 }

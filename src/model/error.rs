@@ -237,7 +237,7 @@ pub enum StorageError {
     #[error("no such file: {0}")]
     NoSuchFile(String),
     /// A read extended past the end of the file.
-    #[error("read past the end of {file}: wanted {wanted} bytes at {at}")]
+    #[error("read past the end of {file}: requested {wanted} bytes at position {at}")]
     ShortRead {
         /// The path of the file.
         file: String,
@@ -253,7 +253,7 @@ pub enum StorageError {
     #[error("no space left on device")]
     DiskFull,
     /// The log rejects all writes because an earlier write failed.
-    #[error("the log of {0} is fenced since a write to it failed")]
+    #[error("the log of {0} is fenced because an earlier write failed")]
     Fenced(String),
     /// The data is corrupt.
     #[error("corrupt {what}: {why}")]

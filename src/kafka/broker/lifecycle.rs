@@ -187,7 +187,8 @@ impl Lifecycle {
         if let Some((_, trail)) = self.registration_deadline.take_if(|(at, _)| *at <= now) {
             cx.resume(trail);
             cx.halt(
-                "it was unable to register with the controller quorum in time (initial.broker.registration.timeout.ms)".to_owned(),
+                "the broker could not register with the controller quorum in time (initial.broker.registration.timeout.ms)"
+                    .to_owned(),
             );
             return LifecycleStep::None;
         }

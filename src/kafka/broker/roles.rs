@@ -208,7 +208,7 @@ impl Broker {
         replica.resign(image.partition(partition).map(|facts| &**facts), cx);
         let waiting = std::mem::take(&mut replica.waiting);
         if let Err(fault) = replica.delete_log(cx) {
-            cx.halt(format!("a log cannot be deleted: {fault}"));
+            cx.halt(format!("a log could not be deleted: {fault}"));
             return;
         }
         self.release_removed(partition, &waiting, cx.latest(), cx);

@@ -117,7 +117,7 @@ fn decode_value<T: Field>(value: Option<&Bytes>) -> Result<Option<T>, StorageErr
     if bytes.is_empty() {
         Ok(Some(decode_value))
     } else {
-        Err(StorageError::Corrupt { what: "group record", why: "it is longer than it should be".to_owned() })
+        Err(StorageError::Corrupt { what: "group record", why: "unexpected bytes follow the last field".to_owned() })
     }
 }
 

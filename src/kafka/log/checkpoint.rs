@@ -108,15 +108,15 @@ fn content(file: FilePath, disk: &mut dyn Disk) -> Result<Option<Bytes>, Storage
 }
 
 fn entries<const N: usize, T>(bytes: &[u8], entry: impl Fn([u64; N]) -> Option<T>) -> Result<Vec<T>, StorageError> {
-    let text = std::str::from_utf8(bytes).map_err(|_| corrupt("not text"))?;
+    let text = std::str::from_utf8(bytes).map_err(|_| corrupt("the file is not valid UTF-8"))?;
     let mut lines = text.lines();
     if lines.next() != Some(VERSION) {
-        return Err(corrupt("another version"));
+        return Err(corrupt("the version is not supported"));
     }
-    let count: usize = lines.next().and_then(|line| line.parse().ok()).ok_or_else(|| corrupt("no number of entries"))?;
+    let count: usize = lines.next().and_then(|line| line.parse().ok()).ok_or_else(|| corrupt("the entry count is missing"))?;
     let found: Option<Vec<T>> = lines.map(|line| numbers(line).and_then(&entry)).collect();
     // A truncated file has fewer entries than the count on its second line.
-    found.filter(|found| found.len() == count).ok_or_else(|| corrupt("an entry that is none, or too few"))
+    found.filter(|found| found.len() == count).ok_or_else(|| corrupt("an entry is malformed or missing"))
 }
 
 fn numbers<const N: usize>(line: &str) -> Option<[u64; N]> {

@@ -84,7 +84,7 @@ impl PartitionLog {
                 if is_another(stored, &bytes) {
                     return Err(StorageError::Corrupt {
                         what: "batch",
-                        why: format!("it is not the one of offset {}", stored.base),
+                        why: format!("the batch does not start at the expected offset {}", stored.base),
                     });
                 }
                 let batch = RecordBatch::decode(bytes)?;

@@ -149,7 +149,7 @@ impl Scan {
     fn follows(&self, base: Offset) -> Result<bool, LoadError> {
         match self.end() {
             Some(end) if end != base && base <= self.trusted => {
-                Err(refused(format!("a segment ends at {end} and the next begins at {base}, and all that was durable")))
+                Err(refused(format!("a flushed segment ends at offset {end}, but the next segment starts at offset {base}")))
             }
             Some(end) => Ok(end == base),
             None => Ok(true),
@@ -174,7 +174,7 @@ impl Scan {
                 NextBatch::Stray(first) => return Err(stray(&segment, first)),
                 NextBatch::Nothing(why) if is_trusted => {
                     let at = segment.size();
-                    return Err(refused(format!("{} was durable, and at byte {at} is no batch: {why}", segment.file())));
+                    return Err(refused(format!("the flushed file {} has no valid batch at byte {at}: {why}", segment.file())));
                 }
                 NextBatch::Nothing(_) => break,
             }
@@ -238,7 +238,10 @@ fn next_batch(segment: &Segment, mode: ReadMode, cx: &mut Context<'_>) -> Result
     let is_next = header.base_offset == segment.end() || is_sparse && header.base_offset > segment.end();
     if !is_next || header.leader_epoch.is_none() {
         let is_first = at == 0 && damage.is_none();
-        let why = StorageError::Corrupt { what: "batch", why: format!("offset {} for {}", header.base_offset, segment.end()) };
+        let why = StorageError::Corrupt {
+            what: "batch",
+            why: format!("the base offset is {}, but {} was expected", header.base_offset, segment.end()),
+        };
         return Ok(if is_first { NextBatch::Stray(header.base_offset) } else { NextBatch::Nothing(why) });
     }
     let produced = Produced::of(&header, &bytes);
@@ -291,14 +294,14 @@ fn verify_all(segment: &Segment, cx: &mut Context<'_>) -> Result<(), LoadError> 
         let sound = BatchHeader::parse(&bytes).and_then(|header| verify_body(&header, &bytes));
         if let Err(why) = sound {
             let (file, at) = (segment.file(), batch.position);
-            return Err(refused(format!("{file} was durable, and its batch at byte {at} is damaged: {why}")));
+            return Err(refused(format!("the flushed file {file} is damaged at byte {at}: {why}")));
         }
     }
     Ok(())
 }
 
 fn stray(segment: &Segment, first: Offset) -> LoadError {
-    refused(format!("{} begins with offset {first}", segment.file()))
+    refused(format!("{} unexpectedly starts at offset {first}", segment.file()))
 }
 
 fn refused(why: String) -> LoadError {

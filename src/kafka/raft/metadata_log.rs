@@ -100,7 +100,7 @@ impl MetadataLog {
         if first > Offset::ZERO && oldest.is_none() {
             return Err(StorageError::Corrupt {
                 what: "metadata log",
-                why: format!("it begins at {first}, where no snapshot ends"),
+                why: format!("the log starts at offset {first}, but no snapshot ends at that offset"),
             });
         }
         // The log start offset is derived from the snapshots rather than stored. While only one snapshot exists, the whole log is
@@ -304,7 +304,7 @@ impl MetadataLog {
         // A majority had these records, so every elected leader must have them. Truncating these committed records would spread the
         // data loss to this server (`KafkaMetadataLog.truncateTo`).
         if to < committed {
-            let why = format!("its leader wants it cut to {to}, and all below {committed} was committed");
+            let why = format!("the leader requires a truncation to offset {to}, but the log is committed up to offset {committed}");
             return Err(StorageError::Corrupt { what: "metadata log", why });
         }
         // This truncation would remove nothing, so the follower would repeat the same fetch forever.

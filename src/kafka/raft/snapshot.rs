@@ -99,7 +99,7 @@ pub(super) fn decode(bytes: Bytes) -> Result<Snapshot, StorageError> {
     }
     match voters {
         Some(voters) if is_whole => Ok(Snapshot { voters, records }),
-        Some(_) | None => Err(StorageError::Corrupt { what: "snapshot", why: "it has no footer or no voters".to_owned() }),
+        Some(_) | None => Err(StorageError::Corrupt { what: "snapshot", why: "the footer or the voter set is missing".to_owned() }),
     }
 }
 

@@ -77,7 +77,7 @@ impl GroupKey {
         if key.is_empty() {
             Ok(read)
         } else {
-            Err(StorageError::Corrupt { what: "group record", why: "it is longer than it should be".to_owned() })
+            Err(StorageError::Corrupt { what: "group record", why: "unexpected bytes follow the last field".to_owned() })
         }
     }
 

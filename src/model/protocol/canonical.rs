@@ -33,7 +33,7 @@ impl Field for OffsetSpec {
             4 => Ok(Self::MaxTimestamp),
             5 => Timestamp::take(input).map(Self::Timestamp),
             6 => Timestamp::take(input).map(Self::StableTimestamp),
-            tag => Err(unknown("offset to look up", tag)),
+            tag => Err(unknown("ListOffsets target", tag)),
         }
     }
 }

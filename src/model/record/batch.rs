@@ -118,8 +118,8 @@ pub fn verify_body(header: &BatchHeader, bytes: &[u8]) -> Result<(), StorageErro
     let size = u64::from(header.size);
     match u64::try_from(bytes.len()) {
         Ok(length) if length < size => Err(StorageError::Truncated("batch")),
-        Ok(length) if length > size => Err(corrupt("more bytes than its length says")),
-        _ if checksum(bytes) != header.crc => Err(corrupt("checksum differs")),
+        Ok(length) if length > size => Err(corrupt("the batch is longer than its length field")),
+        _ if checksum(bytes) != header.crc => Err(corrupt("the checksum does not match")),
         _ => Ok(()),
     }
 }

@@ -185,16 +185,16 @@ fn put_control_voter(voter: ControlVoter, out: &mut Vec<u8>) {
 fn take_control_voter(input: &mut &[u8]) -> Result<ControlVoter, StorageError> {
     let id = take_i32(input)?;
     let directory = input.try_get_u128().map_err(|_| StorageError::Truncated("control record"))?;
-    let directory = u32::try_from(directory).map_err(|_| corrupt("a directory id of another kind"))?;
+    let directory = u32::try_from(directory).map_err(|_| corrupt("the directory ID has an unsupported format"))?;
     // A compact array stores its length plus one, so 1 means an empty array (KIP-482).
     if take_unsigned(input)? != 1 {
-        return Err(corrupt("a voter with endpoints"));
+        return Err(corrupt("voter endpoints are not supported"));
     }
     for _ in 0..2 {
         take_i16(input)?;
     }
     if take_unsigned(input)? != 0 || take_unsigned(input)? != 0 {
-        return Err(corrupt("a voter with unknown fields"));
+        return Err(corrupt("a voter has unknown fields"));
     }
     Ok(ControlVoter { id, directory: (directory != 0).then_some(directory) })
 }
@@ -205,7 +205,7 @@ fn take_voters(input: &mut &[u8]) -> Result<Vec<i32>, StorageError> {
     for _ in 0..count {
         voters.push(take_i32(input)?);
         if take_unsigned(input)? != 0 {
-            return Err(corrupt("a voter with unknown fields"));
+            return Err(corrupt("a voter has unknown fields"));
         }
     }
     Ok(voters)

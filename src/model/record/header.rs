@@ -73,7 +73,7 @@ impl BatchHeader {
         let leader_epoch = natural_32(input.get_i32()).map(LeaderEpoch);
         let magic = input.get_i8();
         if magic != MAGIC {
-            return Err(corrupt(&format!("magic {magic}, and only 2 is known")));
+            return Err(corrupt(&format!("the magic byte is {magic}, but only 2 is supported")));
         }
         let crc = input.get_u32();
         let attributes = Attributes::parse(input.get_u16())?;
@@ -87,11 +87,11 @@ impl BatchHeader {
 
         let size = length + LENGTH_COUNTS_FROM; // cannot overflow, because the encoded length has 31 bits
         if size < HEADER_SIZE {
-            return Err(corrupt("a length that ends within the header"));
+            return Err(corrupt("the batch length is smaller than the header"));
         }
         // The offset after the batch must also fit in Kafka's signed 64-bit offset type.
         if base_offset.checked_add(u64::from(last_offset_delta)).is_none_or(|last| last >= i64::MAX.cast_unsigned()) {
-            return Err(corrupt("offsets beyond the last one there is"));
+            return Err(corrupt("the last offset overflows"));
         }
         Ok(Self {
             base_offset: Offset(base_offset),

@@ -75,7 +75,7 @@ fn low_seven(value: u64) -> u8 {
 }
 
 fn too_long() -> StorageError {
-    StorageError::Corrupt { what: "varint", why: "more bits than the number may have".to_owned() }
+    StorageError::Corrupt { what: "varint", why: "the value is too large for its type".to_owned() }
 }
 
 #[cfg(test)]

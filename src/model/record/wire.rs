@@ -56,36 +56,36 @@ pub fn each_record<'a>(
         let delta = record.offset.since(header.base_offset);
         // Offset gaps are valid, because compaction creates them.
         if delta < next_delta {
-            return Err(corrupt("offsets that do not rise"));
+            return Err(corrupt("the record offsets do not increase"));
         }
         next_delta = delta + 1;
         visit(record)?;
     }
     if !rest.is_empty() {
-        return Err(corrupt("bytes after its last record"));
+        return Err(corrupt("unexpected bytes follow the last record"));
     }
     Ok(())
 }
 
 fn take_record<'a>(header: &BatchHeader, input: &mut &'a [u8]) -> Result<RawRecord<'a>, StorageError> {
-    let mut body = take_sized(input)?.ok_or_else(|| corrupt("a record of negative length"))?;
+    let mut body = take_sized(input)?.ok_or_else(|| corrupt("a record has a negative length"))?;
     let (_unused_attributes, rest) = body.split_first().ok_or(StorageError::Truncated("record"))?;
     body = rest;
     let timestamp_delta = take_varlong(&mut body)?;
     let offset_delta = u32::try_from(take_varint(&mut body)?).ok().filter(|delta| *delta <= header.last_offset_delta);
-    let offset_delta = offset_delta.ok_or_else(|| corrupt("an offset outside its batch"))?;
+    let offset_delta = offset_delta.ok_or_else(|| corrupt("a record offset is outside its batch"))?;
     let key = take_sized(&mut body)?;
     let value = take_sized(&mut body)?;
-    let header_count = u32::try_from(take_varint(&mut body)?).map_err(|_| corrupt("a negative number of headers"))?;
+    let header_count = u32::try_from(take_varint(&mut body)?).map_err(|_| corrupt("a record has a negative header count"))?;
     let headers = body;
     for _ in 0..header_count {
         take_header(&mut body)?;
     }
     if !body.is_empty() {
-        return Err(corrupt("a record longer than its fields"));
+        return Err(corrupt("a record is longer than its fields"));
     }
     let create_time = header.base_timestamp.0.checked_add(timestamp_delta).map(Timestamp);
-    let create_time = create_time.ok_or_else(|| corrupt("a timestamp past the end of time"))?;
+    let create_time = create_time.ok_or_else(|| corrupt("a record timestamp overflows"))?;
     // With LogAppendTime, the leader sets one header field instead of re-encoding every record (KIP-32).
     let timestamp = match header.attributes.timestamp_type() {
         TimestampType::LogAppendTime => header.max_timestamp,
@@ -96,7 +96,7 @@ fn take_record<'a>(header: &BatchHeader, input: &mut &'a [u8]) -> Result<RawReco
 }
 
 fn take_header<'a>(input: &mut &'a [u8]) -> Result<(&'a [u8], Option<&'a [u8]>), StorageError> {
-    let key = take_sized(input)?.ok_or_else(|| corrupt("a header without a key"))?;
+    let key = take_sized(input)?.ok_or_else(|| corrupt("a record header has no key"))?;
     Ok((key, take_sized(input)?))
 }
 

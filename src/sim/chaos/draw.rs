@@ -53,7 +53,7 @@ impl Draw<'_> {
         let spans = if kind == ChaosKind::Glitch { GLITCH } else { chaos.lasts_min..=chaos.lasts_max };
         let lasts = self.range_span(kind as u64 * 2, spans).min(chaos.until.since(now));
         let Some(action) = self.draw_action(kind) else {
-            let text = format!("{now} {}: nobody to strike", kind.word());
+            let text = format!("{now} {}: no eligible target", kind.word());
             return Some(Drawn::Misses(FaultSpec::drawn(now, None, FaultAction::nothing(), text)));
         };
         let span = match action {

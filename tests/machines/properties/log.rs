@@ -316,7 +316,7 @@ proptest! {
             Ok(log) => log,
             Err(why) => {
                 // The checksum does not cover the base offset, so a valid batch can disagree with its segment's file name.
-                prop_assert!(why.to_string().contains("begins with offset"), "{why}");
+                prop_assert!(why.to_string().contains("unexpectedly starts at offset"), "{why}");
                 let segments = |disk: &SimDisk| -> Vec<_> {
                     disk.list_all().into_iter().filter(|(path, _)| path.name.segment_base().is_some()).collect()
                 };

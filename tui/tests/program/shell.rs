@@ -380,7 +380,7 @@ fn commands_from_guides_for_topics_and_brokers_work() {
 fn status_tells_a_paused_broker_and_one_without_registration_from_those_in_service() {
     let printed = shell(&[], "crash k1\ncrash b1\nrestart b1\npause b2\nwait 30s\nstatus\nwait 35s\nstatus\n");
     assert!(printed.contains("b1  up, not registered\nb2  paused\nb3  in service\nk1  down\n"), "{printed}");
-    let halt = "note: b1 halted at 60.103s: it was unable to register with the controller quorum in time";
+    let halt = "note: b1 halted at 60.103s: the broker could not register with the controller quorum in time";
     assert_eq!(printed.matches(halt).count(), 1, "{printed}");
     assert!(printed.contains("b1  down\nb2  paused\n"), "{printed}");
 }

@@ -282,11 +282,16 @@ impl MetadataRecord {
             tag => return Err(unknown("metadata record", tag)),
         };
         if !input.is_empty() {
-            return Err(StorageError::Corrupt { what: "metadata record", why: format!("{} bytes after its end", input.len()) });
+            return Err(StorageError::Corrupt {
+                what: "metadata record",
+                why: format!("{} unexpected bytes follow the last field", input.len()),
+            });
         }
         let impossible = record.brokers().find(|broker| broker.0 > BrokerSet::MAX);
         match impossible {
-            Some(broker) => Err(StorageError::Corrupt { what: "metadata record", why: format!("no broker can be {broker}") }),
+            Some(broker) => {
+                Err(StorageError::Corrupt { what: "metadata record", why: format!("{broker} is not a valid broker ID") })
+            }
             None => Ok(record),
         }
     }

@@ -37,6 +37,6 @@ pub fn decode(key: &[u8], value: Option<&Bytes>) -> Result<(TransactionalId, Opt
     if value.is_empty() {
         Ok((id, Some(state)))
     } else {
-        Err(StorageError::Corrupt { what: "transaction record", why: "it is longer than it should be".to_owned() })
+        Err(StorageError::Corrupt { what: "transaction record", why: "unexpected bytes follow the last field".to_owned() })
     }
 }

@@ -164,7 +164,7 @@ impl Cleaning {
             if offsets <= room {
                 return Ok(true); // The segment will fit into the offset map in the next cleaning pass.
             }
-            let why = format!("{offsets} offsets in the segment at {base}, and the map has room for {room} keys");
+            let why = format!("the segment at offset {base} has {offsets} offsets, but the offset map holds only {room} keys");
             return Err(StorageError::Corrupt { what: "cleaning", why });
         }
         for stored in segment.batches_from(from) {

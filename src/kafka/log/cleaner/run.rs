@@ -275,7 +275,10 @@ impl Segment {
         let bytes = self.read(stored, disk)?;
         let header = verify(&bytes)?;
         if is_another(stored, &bytes) {
-            return Err(StorageError::Corrupt { what: "batch", why: format!("it is not the one of offset {}", stored.base) });
+            return Err(StorageError::Corrupt {
+                what: "batch",
+                why: format!("the batch does not start at the expected offset {}", stored.base),
+            });
         }
         Ok(VerifiedBatch { header, bytes })
     }
