@@ -146,9 +146,10 @@ pub(super) fn rule(value: GaugeValue, measure: &Measure, names: &Names, facts: O
         (Measure::Committed(..), GaugeValue::Number(_)) => {
             Some("The committed offset is the next offset to read, which is one more than the last processed offset.".to_owned())
         }
-        (Measure::Controller, GaugeValue::Process(_)) => {
-            Some("The active controller is elected by a majority of the voters, and its log must contain all committed records.".to_owned())
-        }
+        (Measure::Controller, GaugeValue::Process(_)) => Some(
+            "The active controller is elected by a majority of the voters, and its log must contain all committed records."
+                .to_owned(),
+        ),
         _ => None,
     }
 }

@@ -126,8 +126,7 @@ impl FencedNotInIsr {
         // The new incarnation may have lost records that the old incarnation had fetched (KIP-903).
         if registration.registered_at > proposed_at {
             let isr = ledger.isr();
-            let detail =
-                format!("{joined} joined the ISR {isr} through a proposal meant for its previous incarnation");
+            let detail = format!("{joined} joined the ISR {isr} through a proposal meant for its previous incarnation");
             self.report(ctx, ViolationKind("stale-proposal"), ledger, &detail);
         }
     }

@@ -72,9 +72,9 @@ impl StoryContext<'_> {
                 "{process} starts a controlled shutdown. It will hand over the partitions that it leads, write its \
                  checkpoints and then stop."
             )),
-            WorldFact::ProcessStopped { .. } => Some(format!(
-                "{process} has shut down cleanly. All data is on disk, and a marker file records the clean shutdown."
-            )),
+            WorldFact::ProcessStopped { .. } => {
+                Some(format!("{process} has shut down cleanly. All data is on disk, and a marker file records the clean shutdown."))
+            }
             WorldFact::ProcessHalted { why, .. } => Some(format!(
                 "{process} halts ({}), because it might serve incorrect data if it kept running.",
                 self.names.message(why)
