@@ -104,7 +104,7 @@ impl Guide {
             match step {
                 Some(step) => found.push((step, spec)),
                 None => {
-                    notes.push(format!("line {}: this guide stop waits for an event that does not occur in this run", spec.line))
+                    notes.push(format!("line {}: this guide stop waits for an event that does not occur in this run", spec.line));
                 }
             }
         }

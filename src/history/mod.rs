@@ -1,7 +1,7 @@
 //! Histories in the format of Jepsen's Kafka tests. A history lists the calls that clients made and the results that they received.
 //!
-//! [`record`] builds the history of a run. [`History::write`] and [`History::read`] convert histories to and from Jepsen's EDN
-//! format, and [`judge`] reports the same anomalies as Jepsen's checker. Jepsen can therefore check a simulated run, and Tribunal
+//! [`record()`] builds the history of a run. [`History::write`] and [`History::read`] convert histories to and from Jepsen's EDN
+//! format, and [`judge()`] reports the same anomalies as Jepsen's checker. Jepsen can therefore check a simulated run, and Tribunal
 //! can check a history from a real Kafka cluster.
 //!
 //! ```

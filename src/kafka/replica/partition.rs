@@ -36,7 +36,7 @@ pub struct Partition {
     pub(super) log: PartitionLog,
     pub(super) high_watermark: Offset,
     /// The last stable offset that was most recently reported in a
-    /// [`ReplicaFact::StableOffsetHeld`](tribunal_model::event::ReplicaFact::StableOffsetHeld) event.
+    /// [`ReplicaFact::StableOffsetHeld`] event.
     pub(super) held_at: Option<Offset>,
     pub(super) epoch: Option<LeaderEpoch>,
     pub(super) partition_epoch: PartitionEpoch,

@@ -146,7 +146,7 @@ fn follow(model: &mut Model) {
                 "no record has been written yet; press → to continue, or press : and enter a record such as orders-0@1 or \
          key=E"
                     .to_owned(),
-            )
+            );
         }
     }
 }

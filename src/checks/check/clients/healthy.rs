@@ -129,7 +129,7 @@ impl Check for Healthy {
                 self.fail(ctx, ViolationKind("send-failed"), Some(*partition), &format!("failed to send a record ({code})"));
             }
             ClientFact::SendRefused { code, .. } => {
-                self.fail(ctx, ViolationKind("send-rejected"), None, &format!("had a send rejected ({code})"))
+                self.fail(ctx, ViolationKind("send-rejected"), None, &format!("had a send rejected ({code})"));
             }
             ClientFact::ReadFailed { partition, code, .. } => {
                 self.fail(
@@ -140,7 +140,7 @@ impl Check for Healthy {
                 );
             }
             ClientFact::MembershipLost { code, .. } => {
-                self.fail(ctx, ViolationKind("membership-lost"), None, &format!("lost its group membership ({code})"))
+                self.fail(ctx, ViolationKind("membership-lost"), None, &format!("lost its group membership ({code})"));
             }
             ClientFact::Subscribed { group, .. } => {
                 self.groups.insert(ctx.event.process, group.clone());
@@ -173,7 +173,7 @@ impl Check for Healthy {
                 }
             }
             ClientFact::TransactionCallRefused { call, .. } => {
-                self.fail(ctx, ViolationKind("call-rejected"), None, &format!("had its {} call rejected", call.text()))
+                self.fail(ctx, ViolationKind("call-rejected"), None, &format!("had its {} call rejected", call.text()));
             }
             _ => {}
         }

@@ -4,7 +4,7 @@
 //! exercise's goals apply to the whole file. A student can start with any shop exercise. The starter file then contains the
 //! solutions to all earlier shop exercises.
 //!
-//! [`file`] reads the student's file, and [`orders`] determines the outcome of each order in a run.
+//! [`mod@file`] reads the student's file, and [`orders`] determines the outcome of each order in a run.
 //!
 //! Invariant: the solution to each shop exercise also meets the goals of all earlier shop exercises.
 

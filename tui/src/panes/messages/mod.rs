@@ -3,7 +3,7 @@
 //!
 //! * [`index`] is built once per run. The index stores where each message was delivered or lost, and which messages are important.
 //! * [`diagram`] computes the rows, lanes and messages around the cursor.
-//! * [`words`] formats messages and events as labels of two or three words.
+//! * [`label`] formats messages and events as labels of two or three words.
 //! * [`draw`](mod@draw) renders the diagram.
 
 pub mod diagram;
