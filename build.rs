@@ -104,7 +104,7 @@ fn files_of_the_book(out: &mut String) {
     let root = root();
     out.push_str(
         "/// The files that the book's commands refer to. Each entry holds the path in the repository and the file's \
-     bytes.\n",
+         bytes.\n",
     );
     out.push_str("pub const FILES: &[(&str, &[u8])] = &[\n");
     for path in read("book/files.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {

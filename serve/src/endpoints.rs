@@ -15,7 +15,7 @@ pub enum AddressError {
     TooFewPorts { port: u16, brokers: u16 },
     #[error(
         "got {given} addresses for {brokers} brokers: specify either the first broker's address or one address per \
-     broker"
+         broker"
     )]
     OtherCount { given: usize, brokers: u16 },
     #[error("port {address} cannot be opened: {why}")]

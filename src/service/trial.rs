@@ -241,7 +241,7 @@ impl ServiceTrial {
         if let Some(name) = &ran.stuck {
             let detail = format!(
                 "`{name}` ran for 10 s without yielding, which blocks the whole simulation; look for a busy loop or a \
-             blocking call"
+                 blocking call"
             );
             failed = vec![(Failure { seed, check: SERVICE, detail }, FailureKind::ServiceStuck)];
         }

@@ -37,7 +37,7 @@ fn of_size(cluster: &BrokerCluster<'_>) -> String {
     if present + 10_000 > CLUSTER_PARTITIONS_MAX {
         return format!(
             "A simulated cluster supports at most {CLUSTER_PARTITIONS_MAX} partitions, and this cluster already has \
-         {present}."
+             {present}."
         );
     }
     "Unable to perform excessively large batch operation.".to_owned()

@@ -134,7 +134,7 @@ pub(in crate::scenario) const CONSUMER: TableSpec = TableSpec {
             "count",
             Shape::Whole(1, COUNT_MAX),
             "The number of consumers to create, which are named c1-1, c1-2 and so on. Default: one consumer, named by \
-         `id`.",
+             `id`.",
         ),
         may("number", NUMBER, NUMBER_DOC),
         CLIENT_USER,

@@ -52,7 +52,7 @@ pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
             "revoke",
             Shape::Text,
             "Revokes a permission granted in [[users]], such as \"shop write topic orders\". The permission is restored \
-         when the fault ends.",
+             when the fault ends.",
         ),
         may(
             "change-password",

@@ -25,7 +25,7 @@ pub(in crate::scenario) const USER: TableSpec = TableSpec {
             "deny-acls",
             RIGHTS,
             "The operations that the user is denied, in the same syntax as `acls`. A deny ACL takes precedence over any \
-         allow ACL.",
+             allow ACL.",
         )
         .formerly("may-not"),
         may(

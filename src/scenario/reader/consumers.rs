@@ -273,7 +273,7 @@ fn refuse_as_kafka(configured: &Configured<'_>, config: &ConsumerConfig, table: 
             let wrong = given.bad_key(format!("`{}` cannot be set when group.protocol=consumer", given.key));
             Err(wrong.help(
                 "the group coordinator controls this value, so set the corresponding `group.consumer.*` key in the broker \
-             configuration",
+                 configuration",
             ))
         });
     }

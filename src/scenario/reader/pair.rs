@@ -87,7 +87,7 @@ fn cluster_name(file: &ScenarioFile, taken: Option<(&str, &str)>) -> Read<String
                 let wrong = item.bad(format!("the cluster in {other} is also named `{name}`"));
                 Err(wrong.help(
                     "give the clusters different names, such as name = \"west\" and name = \"east\", so that commands and faults \
-                 can refer to them",
+                     can refer to them",
                 ))
             }
             None => Ok(name),

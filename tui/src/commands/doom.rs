@@ -40,9 +40,7 @@ pub(super) fn print(recorded: &RecordedRun, name: &str) -> Result<ExitVerdict, P
              version of Tribunal wrote it",
         ));
     };
-    output::line(&format!(
-        "{check}: number of violations in {futures} randomized reruns from each point in time"
-    ))?;
+    output::line(&format!("{check}: number of violations in {futures} randomized reruns from each point in time"))?;
     for moment in moments {
         let bar = "█".repeat(usize::try_from(moment.failing * BAR / futures).unwrap_or(0));
         output::line(&format!("{:>10}  {:>3}  {bar}", moment.at.to_string(), moment.failing))?;

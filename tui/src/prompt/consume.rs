@@ -344,7 +344,7 @@ fn summary(request: &ConsumeRequest, count: usize, id: &str) -> String {
         (0, false, None) => "; the consumer started at the end of the log, so use --from-beginning to read existing records",
         (0, false, Some(_)) => {
             "; a group without committed offsets starts at the end of the log, so use --from-beginning to read existing \
-         records"
+             records"
         }
         (0, true, Some(_)) => "; the consumer resumed from the group's committed offsets",
         _ => "",

@@ -135,7 +135,7 @@ fn one_group(options: &Options) -> Result<String, CommandError> {
         (Some(group), None) => Ok(group.to_owned()),
         _ => Err(CommandError::invalid(
             "the simulator resets or deletes offsets for exactly one --group at a time; run a separate command for each \
-         group",
+             group",
         )),
     }
 }

@@ -21,7 +21,7 @@ pub(super) fn save(cluster: &mut PromptCluster, file: &Path) -> Result<String, C
         };
         return Ok(format!(
             "Saved the session and its external clients to {name}. Open it with `tribunal watch {name}` or `tribunal \
-         check {name}`.{note}"
+             check {name}`.{note}"
         ));
     }
     // Parse the scenario before writing it, so that the saved file is always valid.

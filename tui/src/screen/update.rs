@@ -144,7 +144,7 @@ fn follow(model: &mut Model) {
         None => {
             model.notice = Some(
                 "no record has been written yet; press → to continue, or press : and enter a record such as orders-0@1 or \
-         key=E"
+                 key=E"
                     .to_owned(),
             );
         }

@@ -37,7 +37,7 @@ impl OffsetBounds {
             let partition = ctx.names.partition(ledger.partition);
             let detail = format!(
                 "{partition} on {name} has inconsistent offsets: log start offset {start}, high watermark {high_watermark}, \
-             log end offset {end}"
+                 log end offset {end}"
             );
             self.0.violate(ctx, ViolationKind("high-watermark"), Some(ledger.place(high_watermark)), detail);
         }

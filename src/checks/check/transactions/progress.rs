@@ -103,7 +103,7 @@ impl Check for TransactionsComplete {
                 self.unanswered.insert((*coordinator, ctx.event.process), None);
                 let detail = format!(
                     "{} did not respond to a WriteTxnMarkers request from coordinator {coordinator}, which blocks that \
-                 coordinator's transactions",
+                     coordinator's transactions",
                     ctx.event.process
                 );
                 self.finding.violate_unless(

@@ -76,7 +76,7 @@ impl Router {
             ([], [_, _]) if is_link => Ok(vec![(0, keys.to_owned()), (1, keys.to_owned())]),
             _ => Err(format!(
                 "a fault must target one cluster or the link between the clusters, as in crash = \"{west}/b1\" or cut = \
-             [\"{west}\", \"{east}\"]"
+                 [\"{west}\", \"{east}\"]"
             )),
         }
     }

@@ -17,7 +17,7 @@ impl StoryContext<'_> {
                 let known = member.instance.as_ref().map_or_else(String::new, |instance| {
                     format!(
                         " This is the static member {instance}, which can restart within its session timeout without causing a \
-                     rebalance (KIP-345)."
+                         rebalance (KIP-345)."
                     )
                 });
                 Some(format!("{process} adds {} to group {group}, so the group needs a new assignment.{known}", member.member))

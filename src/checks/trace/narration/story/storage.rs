@@ -98,7 +98,7 @@ impl StoryContext<'_> {
             DiskFault::SyncLied => {
                 format!(
                     "{process}'s disk reports a successful sync of {file} without persisting the data. The problem stays hidden \
-                 until the power fails."
+                     until the power fails."
                 )
             }
             DiskFault::ShortRead => format!("{process}'s disk returns fewer bytes than are available in {file}."),
