@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use tribunal::event::counted;
 use tribunal::config::Owner;
 use tribunal::error::ErrorCode;
 use tribunal::event::{ClientFact, Event, Fact, ReadRecord};
@@ -19,7 +20,7 @@ use super::commands::{LineAction, usage_error};
 use super::error::CommandError;
 use super::formatter::{Formatter, ReadFrom};
 use super::members;
-use super::options::{AllowedOptions, Options, counted};
+use super::options::{AllowedOptions, Options};
 
 /// The time limit for a consumer to reach the end of a topic. This limit exceeds the session timeouts of brokers and group members,
 /// so the consumer has time to find a new leader or take over a failed member's partitions.

@@ -212,11 +212,6 @@ fn dashed(names: impl Iterator<Item = &'static str>) -> String {
     names.map(|name| format!("--{name}")).collect::<Vec<_>>().join(", ")
 }
 
-/// Formats a count with its noun, such as `1 line` or `2 lines`.
-pub(super) fn counted(count: usize, thing: &str) -> String {
-    format!("{count} {thing}{}", if count == 1 { "" } else { "s" })
-}
-
 /// Parses `a=b,c=[d,e]`, which is the format of Kafka's `--add-config` option.
 pub(super) fn pairs(text: &str) -> Result<Vec<(String, String)>, CommandError> {
     let pair = |part: &str| {

@@ -3,6 +3,7 @@
 //! Kafka differs: the shell's console producer waits for each record's result, so it does not batch. Kafka's console producer
 //! batches records, with a default `linger.ms` of one second.
 
+use tribunal::event::counted;
 use tribunal::config::Owner;
 use tribunal::error::ErrorCode;
 use tribunal::live::{Live, RecordText, Sent};
@@ -12,7 +13,7 @@ use super::client_config::{ClientConfig, Properties, reject_both};
 use super::cluster::{PromptCluster, remember};
 use super::commands::{LineAction, usage_error};
 use super::error::CommandError;
-use super::options::{AllowedOptions, Options, counted, loose_pairs};
+use super::options::{AllowedOptions, Options, loose_pairs};
 use super::record_lines::{HeaderFormat, LineFormat, LineProducer, ProducerRecord};
 use super::transactions;
 
