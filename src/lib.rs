@@ -156,9 +156,10 @@
 //! | `tribunal-model` (`src/model`) | [`context`], [`event`] | the interface between a state machine and the simulator, and all event types |
 //! | | [`ids`], [`time`], [`files`], [`error`], [`choice`], [`config`], [`pattern`], [`record`], [`protocol`], [`security`] | basic types |
 //!
-//! Start with `book/src/architecture.md`, which follows one record through the code. Each piece of state is changed in one place. For
-//! example, a leader's high watermark advances only in `fn advance_high_watermark` in [`replica::leader`]. To list the role
-//! transitions, run `grep -rn "fn become_" src`. To list the deliberate differences from Kafka, run `grep -rn "Kafka differs:" src`.
+//! Start with `book/src/architecture.md`, which follows one record through the code. Each piece of state is modified by only one
+//! part of the code. For example, a leader's high watermark advances only in `fn advance_high_watermark` in [`replica::leader`]. To
+//! list the role transitions, run `grep -rn "fn become_" src`. To list the deliberate differences from Kafka, run
+//! `grep -rn "Kafka differs:" src`.
 
 pub mod book;
 mod compat;

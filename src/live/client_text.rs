@@ -27,8 +27,8 @@ pub struct ReaderText {
     pub from: Option<String>,
     /// The consumer's Kafka configuration.
     pub config: Vec<(String, String)>,
-    /// Whether the application takes 1 ms to process each record. The delay makes it possible to stop the consumer between two
-    /// records.
+    /// Whether the application takes 1 ms to process each record. This processing time allows the session to stop the consumer
+    /// between two records.
     pub is_slow: bool,
 }
 

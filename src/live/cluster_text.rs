@@ -17,8 +17,8 @@ pub struct ClusterText {
     /// The names of the cluster's regions, plus the cluster's own name from the `[line]` table. Faults refer to these names,
     /// so external clients cannot use them.
     pub(super) places: Vec<String>,
-    /// The external clients listed in the regions, plus the client that represents the applications at the remote end of the link
-    /// (`[line]`).
+    /// The external clients that the scenario assigns to regions, plus one client that represents the applications at the remote
+    /// end of the inter-cluster link (`[line]`).
     pub(super) expected: Vec<String>,
     /// The scenario's `[[faults]]` tables as TOML.
     pub(super) faults: String,
@@ -78,15 +78,15 @@ const SETTINGS: &str = r#"
 "group.initial.rebalance.delay.ms" = 0
 "#;
 
-/// The default latencies for `tribunal serve`, which a scenario can override. The values are as low as possible, because real
-/// clients and the host machine add their own latency.
+/// The default latencies for `tribunal serve`, which a scenario can override. The simulated latencies are as low as possible,
+/// because real clients and the host machine add their own latency.
 const LATENCIES: &str = r#"
 network = { latency = ["1us", "1us"] }
 disk = { write = ["0us", "0us"], read = ["0us", "0us"], sync = ["0us", "0us"] }
 "#;
 
-/// The scenario keys for metadata, expected results and clients. A session ignores these keys because they do not describe the
-/// cluster.
+/// The top-level keys that hold a scenario's metadata, expected results and clients. A session ignores these keys because they do
+/// not describe the cluster.
 const LEFT_OUT: [&str; 17] = [
     "name",
     "kind",
@@ -141,8 +141,8 @@ impl ClusterText {
         let faults = root.remove("faults");
         let fault_count = faults.as_ref().and_then(toml::Value::as_array).map_or(0, Vec::len);
         let faults = faults.map(|faults| Table::from_iter([("faults".to_owned(), faults)]).to_string()).unwrap_or_default();
-        // A scenario's guarantees normally follow from its producers' settings. The settings of external clients are unknown.
-        // Assume only the guarantee that every application relies on: records acknowledged with acks=all are durable.
+        // The expected guarantees are normally derived from the producers' settings, but the settings of external clients are
+        // unknown. Assume only the guarantee that every application relies on: records acknowledged with acks=all are durable.
         add_missing(&mut root, "expect = { holds = [\"acks-all-durable\"] }");
         let line = scenario.and_then(|scenario| scenario.geography.line.as_ref());
         root.extend(line.map(|line| ("line".to_owned(), line_table(line))));

@@ -6,7 +6,7 @@ pub(super) fn has_table_header(keys: &str) -> bool {
     keys.split_inclusive('\n').any(|line| {
         let start = before;
         before += line.len();
-        // A line inside an array can also start with a bracket, but in that case the preceding text is not valid TOML on its own.
+        // A line that starts with `[` is a table header only if the preceding text is valid TOML. Otherwise, it may be in an array.
         line.trim_start().starts_with('[') && keys.get(..start).is_some_and(|keys| keys.parse::<toml::Table>().is_ok())
     })
 }

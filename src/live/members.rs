@@ -15,8 +15,8 @@ const NEWS_MAX: usize = 10_000;
 pub(super) struct LiveMembers {
     processes: Vec<ProcessId>,
     news: Vec<Event>,
-    /// The records that brokers have sent to the background consumers. The memory cost is acceptable, because a session already
-    /// retains every record that it produces.
+    /// The records that brokers have sent to the background consumers. Keeping these records in memory is acceptable, because a
+    /// session already retains every record that it produces.
     fetched: BTreeMap<(TopicPartition, Offset), Record>,
 }
 

@@ -47,8 +47,8 @@ pub use sent::{Sent, Transacted};
 pub use session_file::Recorded;
 use session_file::SessionWriter;
 
-/// The maximum time that a command waits for its result. With default settings, every client times out sooner. For example, a
-/// producer times out after `max.block.ms` plus `delivery.timeout.ms`, which is three minutes.
+/// The maximum time that a command waits for its result. By default, all client timeouts are shorter than this limit. For example,
+/// a producer times out after `max.block.ms` plus `delivery.timeout.ms`, which is three minutes.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(200);
 /// The maximum time to wait for all brokers in a new cluster to be unfenced.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -111,7 +111,7 @@ pub struct Struck {
     pub number: usize,
     /// Whether the fault had no effect because its target matched no process.
     pub was_missed: bool,
-    /// The processes that each of the fault's targets matched, in order. For a link fault, both ends of the link are listed.
+    /// The matching processes for each of the fault's targets, in order. For a link fault, both ends of the link are listed.
     pub matched: Vec<Vec<ProcessId>>,
 }
 
@@ -135,11 +135,11 @@ impl Live {
         if early.is_some() {
             world.keep_inputs(&scenario, seed);
         }
-        // At startup, only a cluster that serves external clients can have faults.
+        // The initial scenario contains faults only if the cluster serves external clients.
         let ends = scenario.faults.iter().map(|fault| {
             let begins = match fault.when {
                 When::At(at) => at,
-                // The scenario reader checks only that the fault's delay and duration fit within the run.
+                // For a fault with a trigger, the scenario parser checks only that the delay and duration fit within the run.
                 When::After(_, wait) => Instant::ZERO.plus(wait),
             };
             begins.plus(fault.lasts.unwrap_or(Duration::ZERO))
@@ -178,7 +178,7 @@ impl Live {
         Ok(live)
     }
 
-    /// Registers an interrupt flag. When `stop` is set, the current command returns early. The simulation can resume at that point.
+    /// Registers an interrupt flag. When `stop` is set, the current command returns early. The simulation can be resumed later.
     pub fn stop_by(&mut self, stop: Arc<AtomicBool>) {
         self.stop = stop;
     }
@@ -311,7 +311,7 @@ impl Live {
     pub fn order(&mut self, command: &str) -> Result<Answer, ScenarioError> {
         self.responses.clear();
         self.execute(vec![ScriptEntry::Admin(command.to_owned())])?;
-        // Any responses to previously interrupted commands arrive first.
+        // Responses to earlier, interrupted commands arrive before the response to this command.
         let mut before = self.unanswered;
         self.unanswered += 1;
         let mut answered = None;
@@ -357,7 +357,7 @@ impl Live {
         Ok((id, process))
     }
 
-    /// Returns everything new since the last call: background consumers' records and notifications, and any cluster changes.
+    /// Returns the background consumers' records and notifications, and any cluster changes, since the previous call.
     pub fn take_news(&mut self) -> Vec<Event> {
         self.members.take_news()
     }
@@ -473,7 +473,7 @@ impl Live {
         }
         let mut is_found = false;
         loop {
-            // A command must take effect before it returns. Otherwise, the next command would take effect at the same time.
+            // Advance at least to the time of the last command, so that the next command does not get the same timestamp.
             let is_over = is_found || self.is_stopped();
             if is_over && self.now() >= self.last_command_at {
                 break;
@@ -547,8 +547,8 @@ impl Live {
 
     /// Appends entries to the session's scenario text, parses the text, and schedules the entries in the simulator.
     ///
-    /// Returns the processes that each fault target matches, or `None` if a fault matches no process. Such a fault is removed from
-    /// the text, because `tribunal run` would reject the saved scenario.
+    /// Returns the processes that each fault target matches, or `None` if a fault matches no process. An unmatched fault is removed
+    /// from the scenario text, because `tribunal run` would reject a saved scenario that contained it.
     fn execute(&mut self, entries: Vec<ScriptEntry>) -> Result<Option<Vec<Vec<ProcessId>>>, ScenarioError> {
         // Two commands must not share a timestamp, but some commands, such as starting a consumer, do not advance the simulation.
         if self.now() < self.last_command_at {
@@ -563,7 +563,7 @@ impl Live {
         // Remove a rejected entry from the scenario text. Otherwise, the entry would cause every later command to fail.
         let scenario = read.inspect_err(|_| self.script.remove_from(at, size))?;
         if !scenario.faults.is_empty() {
-            // Roles are resolved when the fault fires, so advance the simulation to that time first.
+            // A role such as the leader is resolved when the fault fires, so first advance the simulation to that time.
             self.run_until(Instant(at.0 - 1), |_| false);
             if scenario.faults.iter().any(|fault| self.world.targets().has_no_target(&fault.action)) {
                 self.script.remove_from(at, size);

@@ -70,7 +70,7 @@ impl Observed {
             Fact::Replica(ReplicaFact::IsrAdopted { partition, isr, .. }) if self.proposed.get(partition) == Some(isr) => {
                 self.by_leader.insert(*partition);
             }
-            // The registration of an earlier incarnation may be committed after the broker has restarted.
+            // Check the incarnation, because a registration sent before a broker restarted may be committed after the restart.
             Fact::Controller(ControllerFact::BrokerRegistered { broker, incarnation, .. })
                 if self.running.get(&ProcessId::Broker(*broker)) == Some(incarnation) =>
             {

@@ -1,7 +1,8 @@
 //! Sessions with external clients. Real applications connect to the session, and an external clock sets its pace.
 //!
 //! Each external client appears in the session's scenario text as a consumer that does nothing. This placeholder gives the client a
-//! name for use in faults and in the trace. It also keeps each client's `number` stable in a saved session.
+//! name for use in faults and in the trace. The placeholder also ensures that each client keeps its `number` when the session is
+//! saved.
 //!
 //! Invariant: simulated time never runs ahead of the [`Gate`]'s clock, except by the few milliseconds that [`Pace::until`] allows.
 
@@ -59,7 +60,7 @@ impl Live {
         &self.world
     }
 
-    /// Attaches a [`Gate`]. From then on, simulated time follows the clock of that `Gate`.
+    /// Attaches a [`Gate`]. Once the `Gate` is attached, simulated time follows its clock.
     pub fn open(&mut self, mut gate: Box<dyn Gate>) {
         for (event, source) in self.early.take().into_iter().flatten() {
             gate.observe(&event, source);
@@ -76,8 +77,8 @@ impl Live {
         self.run_by_gate(super::limits::last_command_time(), &mut |_| false, true);
     }
 
-    /// Writes the trace of a session with external clients. A scenario alone cannot reproduce such a session. Returns whether the
-    /// trace is complete, or `None` if no [`Gate`] is attached.
+    /// Writes the trace of a session with external clients. A scenario file alone cannot reproduce the requests of external
+    /// clients. Returns whether the trace is complete, or `None` if no [`Gate`] is attached.
     ///
     /// Returns an error if the file cannot be written or the session cannot be expressed as a scenario.
     pub fn save_trace(&mut self, file: &Path) -> Option<Result<bool, String>> {
@@ -125,7 +126,7 @@ impl Live {
                 self.take_turn(end);
             }
         }
-        // Process any events from the final responses to external clients.
+        // Process any events that were emitted while sending the final responses to external clients.
         is_found | self.observe_events(is_done)
     }
 
@@ -134,13 +135,14 @@ impl Live {
         let mut is_found = false;
         let has_late_answers = self.world.has_late_answers();
         for _ in 0..TURNS_AT_ONCE {
-            // The simulation is normally allowed to run slightly ahead of the real clock. Here, running ahead would shorten a
-            // response delay that a fault has just injected.
+            // The simulation is normally allowed to run slightly ahead of the real clock. Stop if a fault has just delayed a
+            // response, because running ahead of the real clock would shorten that delay.
             if !has_late_answers && self.world.has_late_answers() {
                 break;
             }
-            // Do not advance past the last piece of work. Otherwise, the simulation could be ahead of the real clock when the next
-            // request arrives. Also stop as soon as a response is ready, so that the response can be sent immediately.
+            // Do not advance simulated time beyond the last input that is due. Otherwise, the simulation could be ahead of the real
+            // clock when the next request arrives. Also stop as soon as a response is ready, so that the response can be sent
+            // immediately.
             let Some(next) = self.world.next_time().filter(|next| *next <= end && !self.world.has_arrivals()) else { break };
             let is_idle = !self.take_turn(next);
             is_found |= self.observe_events(is_done);
@@ -153,9 +155,9 @@ impl Live {
 
     /// Returns the time at which a command will take effect.
     ///
-    /// The simulation must advance to a fault's start time before the fault fires. An external client that connects in the meantime
-    /// changes the scenario text. In a session with external clients, this method therefore advances the simulation before the
-    /// fault is added to the scenario text.
+    /// In a session with external clients, this method advances the simulation to a fault's start time before the fault is added to
+    /// the scenario text. The order matters because an external client can connect while the simulation advances, and each new
+    /// client changes the scenario text.
     pub(super) fn time_for(&mut self, entries: &[ScriptEntry]) -> Instant {
         let has_fault = entries.iter().any(|entry| matches!(entry, ScriptEntry::Fault { .. }));
         while has_fault && self.gate.is_some() && !self.is_over() {
@@ -241,7 +243,7 @@ fn targets_of(action: &str) -> Vec<String> {
         match value {
             toml::Value::String(text) => into.push(text.clone()),
             toml::Value::Array(items) => items.iter().for_each(|item| strings(item, into)),
-            // Only the endpoints of a link name processes. The other keys hold times and message types.
+            // In a link's table, only `from` and `to` contain process names. The table's other keys hold times and message types.
             toml::Value::Table(table) => {
                 ["from", "to"].iter().filter_map(|key| table.get(*key)).for_each(|value| strings(value, into));
             }

@@ -45,7 +45,7 @@ pub enum SessionError {
 /// A recorded session that can be replayed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionFile {
-    /// The version of Tribunal that recorded the session. A different version may produce different events.
+    /// The version of Tribunal that recorded the session. Replaying the session with another version may produce different events.
     pub written_by: String,
     body: Bytes,
 }
@@ -78,7 +78,7 @@ impl SessionFile {
         if bytes != KIND.magic {
             return Err(SessionError::OtherKind);
         }
-        // Allow extra room for the scenario text that follows the last input.
+        // The size limit includes the scenario text, which is stored after the last input.
         let bytes_max = BYTES_MAX + scenario::BYTES_MAX + 1_024;
         file.take(bytes_max).read_to_end(&mut bytes).map_err(unreadable)?;
         if bytes.len() as u64 > bytes_max {
@@ -123,8 +123,8 @@ impl SessionFile {
                 SessionPart::Checks(values) if difference.is_none() => {
                     difference = values.into_iter().find_map(|value| replayed.check(value).err());
                 }
-                // A Tribunal release that fixes a bug in the simulated cluster produces different events. Keep replaying the
-                // clients' inputs anyway, until an input refers to something that does not exist.
+                // A Tribunal release that fixes a bug in the simulated cluster produces different events. Even after the replay has
+                // diverged, keep applying the recorded inputs until one of them is no longer valid.
                 SessionPart::Input(input) if fits => {
                     let mut given = Ok(());
                     let events_max = body.len() / 4 + EVENTS_MORE;
@@ -220,8 +220,8 @@ impl Replayed {
     /// Compares the next event with its recorded hash. Returns the step number as an error if the event differs or is missing.
     fn check(&mut self, value: u32) -> Result<(), Step> {
         let (event, source) = self.unchecked.pop_front().ok_or(self.world.next_step())?;
-        // The wording of an error may differ between releases, and the hash covers it. If a different error occurred, the following
-        // events reveal the divergence.
+        // Ignore a hash mismatch for an event with an error message, because the wording may differ between releases. If the replay
+        // hit a different error than the recording, later events will reveal the divergence.
         let (step, is_same) = (event.step, check_value(&event, &mut self.buffer) == value || has_error_message(&event.fact));
         self.checked.push((event, source));
         if is_same { Ok(()) } else { Err(step) }

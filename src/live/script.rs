@@ -16,13 +16,14 @@ pub(super) enum ScriptEntry {
     Admin(String),
     /// A new client. Each element of `keys` is a line of TOML.
     Client { table: ClientTable, id: String, number: usize, keys: Vec<String> },
-    /// An entry in a client's `send` or `do` list, without its time.
+    /// An entry in a client's `send` or `do` list, excluding the time at which it runs.
     Call { id: String, call: String },
-    /// An entry in a transactional producer's `do` list, without its time.
+    /// An entry in a transactional producer's `do` list, excluding the time at which it runs.
     Transact { id: String, call: String },
     /// A command that closes a client.
     Close { id: String },
-    /// A fault's TOML keys, excluding any times. If the fault can be ended, `ends_by` names the key that sets its duration.
+    /// A fault's TOML keys, excluding its start time and duration. If the fault can be ended, `ends_by` names the key that sets its
+    /// duration.
     Fault { action: String, ends_by: Option<&'static str> },
 }
 
@@ -156,8 +157,8 @@ impl SessionScript {
     /// Creates processes for the external clients that the cluster's regions or response faults refer to. Returns a map from each
     /// `client.id` to the client's scenario name and process.
     ///
-    /// An external client normally gets a process when it connects. Creating the process at startup allows a fault to affect the
-    /// client's first request.
+    /// The simulated process for an external client is normally created when the client connects. Creating the process at startup
+    /// allows a fault to affect the client's first request.
     pub(super) fn add_applications_of_faults(&mut self) -> BTreeMap<String, (String, ProcessId)> {
         let mut applications = BTreeMap::new();
         let faults: toml::Table = self.cluster.faults.parse().unwrap_or_default();
@@ -300,7 +301,7 @@ impl SessionScript {
             );
         }
         // Omit commands earlier than `from`, so that parsing does not slow down as the session grows. Keep the commands that create
-        // partitions, because the scenario reader validates every name.
+        // partitions, because the scenario parser rejects references to unknown topics and partitions.
         for (at, command) in self.admin_commands.iter().filter(|(at, command)| *at >= from || makes_partitions(command)) {
             line(&mut text, format_args!("\n[[admin]]\nat = {}\ndo = {}", moment(*at), quoted(command)));
         }

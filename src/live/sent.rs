@@ -27,8 +27,8 @@ pub enum Transacted {
 }
 
 impl Live {
-    /// Sends a record to a topic and waits for the result. The first record for a topic starts a producer for that topic. Returns
-    /// the same errors as [`Live::order`].
+    /// Sends a record to a topic and waits for the result. A producer is started for each topic when the first record is sent to
+    /// that topic. Returns the same errors as [`Live::order`].
     pub fn send(&mut self, topic: &str, record: &RecordText) -> Result<Sent, ScenarioError> {
         self.send_with(topic, &[], record)
     }
@@ -53,7 +53,7 @@ impl Live {
             if let Fact::Client(fact) = &event.fact
                 && event.process == process
             {
-                // Keep the first result, because the simulator input that is being processed may produce more events.
+                // Do not overwrite the send result, because the current simulator input may still produce more events.
                 sent = sent.or_else(|| outcome(fact, &mut mine));
             }
             sent.is_some()
@@ -61,8 +61,9 @@ impl Live {
         Ok(sent.unwrap_or(Sent::Unknown(ErrorCode::RequestTimedOut)))
     }
 
-    /// Makes a transaction call on a transactional producer and waits for the call to return. The first call starts the producer.
-    /// To send records through this producer, use the same topic and configuration. Returns the same errors as [`Live::order`].
+    /// Makes a transaction call on a transactional producer and waits for the call to return. The producer is started if this is
+    /// its first call. To send records through this producer, use the same topic and configuration. Returns the same errors as
+    /// [`Live::order`].
     ///
     /// # Panics
     ///
@@ -88,7 +89,7 @@ impl Live {
         self.run_for(COMMAND_TIMEOUT, |event| {
             if event.process == process {
                 let found = match &event.fact {
-                    // The `begin` call returns immediately, and emits a separate event for its result only if it fails.
+                    // `begin` returns immediately. The producer emits a separate result event only if the call fails.
                     Fact::Client(ClientFact::TransactionCalled { call: TransactionCall::Begin, .. })
                         if call == TransactionCall::Begin =>
                     {
@@ -110,12 +111,12 @@ impl Live {
     }
 }
 
-/// Returns the result of a send if the event `fact` reports that result. `first` identifies the first send call made after the
-/// command.
+/// Extracts the result of a send from the event `fact`, if it contains one. `first` identifies the first send call that the
+/// producer received after the current session command was issued.
 fn outcome(fact: &ClientFact, first: &mut Option<SendId>) -> Option<Sent> {
     match fact {
         ClientFact::SendInvoked { send, .. } => {
-            // Earlier records from this producer may still be pending, but they were passed to it before this command.
+            // The first new send belongs to this command, because the sends of any other pending records started earlier.
             first.get_or_insert(*send);
             None
         }
@@ -124,7 +125,7 @@ fn outcome(fact: &ClientFact, first: &mut Option<SendId>) -> Option<Sent> {
         }
         ClientFact::SendUnknown { send, code, .. } if *first == Some(*send) => Some(Sent::Unknown(*code)),
         ClientFact::SendFailed { send, code, .. } if *first == Some(*send) => Some(Sent::Refused(*code)),
-        // If the topic's partitions are unknown, the producer rejects the record before it emits the event that starts the send.
+        // If the topic's partitions are unknown, the producer rejects the record without emitting a `SendInvoked` event.
         ClientFact::SendRefused { code, .. } if first.is_none() => Some(Sent::Refused(*code)),
         _ => None,
     }

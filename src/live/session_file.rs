@@ -21,7 +21,7 @@ use crate::trace::sealed::{Kind, SealedFile};
 
 pub(super) const KIND: Kind = Kind { magic: b"TRIBSESS", format: 1 };
 
-/// The maximum size of the body in bytes. A replay loads the entire body into memory.
+/// The maximum size of a session file's body, in bytes. A replay loads the entire body into memory.
 pub(super) const BYTES_MAX: u64 = 512 << 20;
 
 /// The number of buffered bytes that triggers a write to the file.
@@ -31,7 +31,7 @@ const WRITTEN_AT_ONCE: usize = 1 << 16;
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum SessionPart {
     Input(WorldInput),
-    /// The hashes of the next events, as computed by [`check_value`].
+    /// The hashes of the events that the preceding inputs caused, as computed by [`check_value`].
     Checks(Vec<u32>),
     /// The final scenario text, which includes the names of all clients.
     End {
@@ -88,7 +88,7 @@ pub(super) struct SessionWriter {
     file: SealedFile,
     /// The encoded inputs that have not been written yet.
     inputs: Vec<u8>,
-    /// The hashes of the events caused by the unwritten inputs.
+    /// The event hashes for the inputs that have not been written to the file yet.
     checks: Vec<u32>,
     /// Scratch buffers for encoding an event and for collecting inputs.
     event: Vec<u8>,
@@ -121,10 +121,10 @@ impl SessionWriter {
         }
     }
 
-    /// Collects the simulator's new inputs. All events caused by those inputs must already have been observed.
+    /// Collects the simulator's new inputs. The writer must already have observed all events that the new inputs caused.
     pub(super) fn take(&mut self, world: &mut World) {
-        // A lone pending input is just a count of processed queue entries. Leave that input pending, because the simulator may
-        // still increment the count.
+        // If only one input is pending, it is a count of the queue entries that the simulator has processed. Do not encode that
+        // count yet, because the simulator may still increment it.
         if world.input_count() > 1 {
             self.encode(world);
         }

@@ -1,8 +1,8 @@
 //! Named randomness: every nondeterministic decision in a run is a *choice*, identified by its kind and subject.
 //!
 //! Random values come from a ChaCha8 generator that is keyed by the seed. The kind and subject of a choice select a ChaCha8 stream.
-//! The choice's occurrence number selects a block in that stream. A new fault or event therefore does not change unrelated random
-//! values. The only state is one counter per (kind, subject) pair.
+//! Each occurrence of the choice reads a separate block of that stream. Adding a fault or an event therefore does not change the
+//! values of unrelated choices. The generator's only state is one occurrence counter per (kind, subject) pair.
 //!
 //! Invariant: the value of a choice depends only on the seed, the choice's kind, subject, occurrence number and distribution, and
 //! the pinned choices.
@@ -50,7 +50,7 @@ kinds! {
     4 Delay = "delay",
     /// The order of two entries in the simulator's event queue that have the same time and priority class.
     5 Tie = "tie",
-    /// Whether the peers of a crashed process see a connection reset (1) or nothing at all (0).
+    /// Whether the peers of a crashed process see a connection reset (1) or receive no notification (0).
     6 Reset = "reset",
     /// The number of unsynced bytes in a file that survive a power failure.
     7 SurvivingBytes = "surviving-bytes",
@@ -89,8 +89,8 @@ kinds! {
     /// The random value that determines the details of a disk fault: which bit flips, where a write lands, or how much of a write
     /// completes.
     24 DiskFault = "disk-fault",
-    /// Whether the next record in a generated workload is a tombstone. The value ranges from 1 to 1,000, and low values produce
-    /// tombstones.
+    /// Whether the next record in a generated workload is a tombstone. The choice yields a number from 1 to 1,000, and a low number
+    /// makes the record a tombstone.
     25 WorkloadTombstone = "workload-tombstone",
     /// The CreateTime skew of the next record in a generated workload, in µs above the minimum skew.
     26 WorkloadTimestamp = "workload-timestamp",
@@ -99,9 +99,9 @@ kinds! {
 /// The subject of a random choice, such as a process or a network link, encoded as small, stable numbers. Unused fields are 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Subject {
-    /// The acting process, which is usually the sender.
+    /// The main process that the choice concerns, usually the sender of a message.
     pub who: u32,
-    /// The other process that is involved, which is usually the receiver.
+    /// The second process that the choice concerns, usually the receiver of a message.
     pub whom: u32,
     /// A value that distinguishes otherwise identical subjects, such as an API key, a partition or a fault's index in the scenario
     /// file.
@@ -115,8 +115,8 @@ impl Subject {
         Self { who: Self::number(process), ..Self::default() }
     }
 
-    /// Returns the subject of a choice that concerns the link between two processes, in one direction. The value `what`, such as an
-    /// API key, distinguishes different choices on the same link.
+    /// Returns the subject of a choice that concerns the link between two processes, in one direction. The `what` parameter (for
+    /// example, an API key) distinguishes between choices on the same link.
     #[must_use]
     pub fn link(from: ProcessId, to: ProcessId, what: u64) -> Self {
         Self { who: Self::number(from), whom: Self::number(to), what }
@@ -230,7 +230,7 @@ pub struct Choices {
     counters: SortedMap<u32, Arc<Counters>>,
     pins: Arc<SortedMap<(ChoiceKind, Subject, u32), u64>>,
     met: SortedSet<(ChoiceKind, Subject, u32)>,
-    /// The choices whose value differed from the default value, if recording is enabled.
+    /// The choices that took a non-default value, or `None` if choices are not being recorded.
     noted: Option<Vec<Pin>>,
 }
 
@@ -284,8 +284,8 @@ impl Choices {
 
     /// Returns the value of the `nth` occurrence of a choice without incrementing its counter.
     ///
-    /// The choices for the loss, duplication and delay of a message reuse the occurrence number of the message's latency choice. As
-    /// a result, `#17` on a link refers to the same message in all four choices.
+    /// The choices for the loss, duplication and delay of a message reuse the occurrence number of the message's latency choice. An
+    /// occurrence number such as `#17` therefore identifies the same message on a link for latency, loss, duplication and delay.
     #[inline]
     pub fn choose_nth(&mut self, kind: ChoiceKind, subject: Subject, nth: u32, odds: Odds) -> u64 {
         let answer = match (self.pinned(kind, subject, nth), self.luck) {

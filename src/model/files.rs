@@ -85,8 +85,8 @@ pub enum FileName {
     /// The file that tracks how much of the metadata log a controller has already reported as events. Kafka has no such
     /// file.
     FactsEmitted,
-    /// A temporary file that is renamed over the old version once it is fully written. The number identifies the kind of file being
-    /// replaced.
+    /// A temporary file that is renamed over the old version once it is fully written. The `u8` field identifies the kind of file
+    /// that the temporary file replaces.
     Temporary(u8),
     /// The checkpoint that records how far each log has been compacted.
     CleanerCheckpoint,

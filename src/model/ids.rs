@@ -118,7 +118,7 @@ impl BrokerId {
 /// The permanent id of a log directory (KIP-853; Kafka's `directory.id` in `meta.properties`). A replaced disk gets a new id.
 ///
 /// Kafka differs: Kafka uses a random UUID. The simulator uses the server's incarnation number at the time the disk was formatted.
-/// That number is unique for each server.
+/// An incarnation number is never reused on the same server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DirectoryId(pub u32);
 

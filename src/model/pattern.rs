@@ -17,8 +17,8 @@ use crate::error::ErrorCode;
 /// on its text.
 static KNOWN: Mutex<BTreeMap<String, regex::Regex>> = Mutex::new(BTreeMap::new());
 
-/// The maximum number of cached patterns. A program that cycles through more patterns gets no benefit from the cache, but the
-/// overhead is small.
+/// The maximum number of cached patterns. If a program cycles through more patterns than the cache holds, the cache gives no
+/// benefit but adds little overhead.
 const KEPT: usize = 64;
 
 /// A compiled topic pattern.

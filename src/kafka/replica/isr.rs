@@ -178,7 +178,7 @@ impl Partition {
         let epoch_of = |broker| if names_epochs { leader.fetched_epoch(broker, me, members) } else { None };
         let member_of = |broker| IsrMember { broker, broker_epoch: epoch_of(broker) };
         let proposed_members = isr.iter().map(member_of).collect();
-        // From now on, the controller may accept or reject the proposal, and the high watermark must be safe in both cases
+        // While the proposal is in flight, the high watermark must be safe whether the controller accepts or rejects it
         // (`Partition.prepareIsrExpand`, `prepareIsrShrink`).
         leader.isr.proposed = Some(isr);
         let event = cx.emit(ReplicaFact::IsrProposed { partition, isr, maximal: leader.isr.maximal(), partition_epoch });
@@ -202,8 +202,8 @@ impl Partition {
         let Role::Leader(leader) = &mut self.role else { return Answered::default() };
         // Only INELIGIBLE_REPLICA guarantees that the controller's state is unchanged.
         let is_unchanged = code == ErrorCode::IneligibleReplica;
-        // After these errors, the metadata log will deliver the new state. Until the new state arrives, the leader keeps including
-        // the proposed ISR members when it computes the high watermark.
+        // After the errors listed below, the leader learns the partition's new state from the metadata log. Until the new state
+        // arrives, the leader keeps including the proposed ISR members when it computes the high watermark.
         let is_outdated = matches!(
             code,
             ErrorCode::UnknownTopicOrPartition
@@ -221,8 +221,8 @@ impl Partition {
             self.emit_isr_adopted(cx);
         }
         // Any other error, such as a timeout or a controller failover, leaves the outcome unknown. Resend the same proposal.
-        // If the first attempt succeeded, the controller rejects the retry as having a stale partition epoch. The leader then
-        // learns the result from the metadata log.
+        // If the first attempt succeeded, the controller rejects the retry because its partition epoch is stale. The leader then
+        // learns the outcome of the proposal from the metadata log.
         Answered { high_watermark: None, retry: !is_unchanged && !is_outdated }
     }
 

@@ -54,7 +54,7 @@ impl Partition {
         self.log.cleaning_candidate(self.last_stable_offset(), cx.wall(), cx)
     }
 
-    /// Performs one step of cleaning the log. If the disk fails, the replica goes offline.
+    /// Performs one step of log compaction. If the disk fails, the replica goes offline.
     pub fn clean_step(&mut self, cleaning: &mut Cleaning, cx: &mut Context<'_>) -> Progress {
         if self.is_offline() {
             return Progress::Aborted;

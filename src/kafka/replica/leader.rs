@@ -159,8 +159,8 @@ impl Partition {
         let appended = self.log.append_as_leader(batch, epoch, cx);
         let appended = appended.map_err(|code| self.refuse(code, cx))?;
         let event = cx.latest();
-        // If the leader is the only replica or the only ISR member, commit the records now. There may never be a follower fetch to
-        // trigger the commit.
+        // If the leader is the only replica or the only ISR member, commit the records now. The leader cannot wait for a follower's
+        // fetch to trigger the commit, because that fetch may never arrive.
         let high_watermark = self.advance_high_watermark(members, cx);
         Ok(Appended { event, base: appended.base, last: appended.last, log_append_time: appended.log_append_time, high_watermark })
     }
@@ -252,10 +252,10 @@ impl Leader {
     /// Creates the leader state for a new epoch. Followers in the ISR initially count as caught up. A leader that also led the
     /// previous epoch keeps the progress of its followers.
     ///
-    /// Kafka differs: a Kafka broker may learn of several epochs at once and be the leader in both the first and the last. The
-    /// broker then keeps its followers' progress, even if another broker was the leader in between (`Replica.resetReplicaState`).
-    /// If a follower truncated its log to match the intermediate leader, Kafka then assumes that the follower still has the
-    /// truncated records.
+    /// Kafka differs: a Kafka broker may learn of several leader epochs at once, and may be the leader in both the first and the
+    /// last of those epochs. The broker then keeps its followers' progress, even if another broker was the leader in between
+    /// (`Replica.resetReplicaState`). If a follower truncated its log to match the intermediate leader, Kafka then assumes that the
+    /// follower still has the truncated records.
     pub(super) fn new(me: BrokerId, now: &PartitionFacts, end: Offset, before: Option<&Self>, at: Instant) -> Self {
         let followers = now.replicas.iter().filter(|replica| **replica != me);
         let followers = followers.map(|broker| {
@@ -345,7 +345,8 @@ impl FollowerProgress {
     }
 
     /// Returns whether the follower is eligible to join the ISR. The broker must be registered and unfenced (KIP-841), and must
-    /// fetch with its current broker epoch (KIP-903). The older values of `isr-eligibility` are less strict.
+    /// fetch with its current broker epoch (KIP-903). The `isr-eligibility` values that model older Kafka releases apply fewer
+    /// checks.
     ///
     /// Kafka differs: Kafka also accepts a fetch without a broker epoch, for compatibility with brokers that predate KIP-903. In
     /// the simulator, every broker sends its epoch as soon as it has registered. A fetch sent before registration does not

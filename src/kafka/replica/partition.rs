@@ -62,7 +62,8 @@ pub enum Role {
 /// The effects of a role change on delayed requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RoleChange {
-    /// The event that announced a new role or epoch, if any. After such an event, delayed fetches must be rechecked.
+    /// The event that reported the replica's new role or epoch, if any. Delayed fetches must be rechecked whenever the role or the
+    /// epoch changes.
     pub announced: Option<Step>,
     /// Whether the replica has lost the leadership, in which case delayed Produce requests can no longer succeed.
     pub stopped_leading: bool,
@@ -288,8 +289,8 @@ impl Partition {
         matches!(self.role, Role::Offline)
     }
 
-    /// Truncates the log to `to`. Lowers the high watermark first if necessary, so that it never exceeds the log end offset. If
-    /// `to` is below the log start offset, resets the log to start at `to`.
+    /// Truncates the log to `to`. If necessary, the high watermark is lowered first, so that it never exceeds the log end offset.
+    /// If `to` is below the log start offset, resets the log to start at `to`.
     pub(super) fn truncate(&mut self, to: Offset, why: TruncationReason, cx: &mut Context<'_>) {
         let end = if to < self.log.start_offset() { to } else { self.log.end_if_cut_at(to) };
         self.set_learned(self.high_watermark.min(to).min(end), cx);
@@ -317,9 +318,9 @@ impl Partition {
 
     /// Applies metadata that changes the ISR or the replicas without changing the leader epoch.
     ///
-    /// Kafka differs: Kafka applies a metadata record even if the AlterPartition response for the same change arrived first. Doing
-    /// so discards any newer in-flight proposal and its maximal ISR. This implementation ignores a record whose partition epoch it
-    /// has already seen.
+    /// Kafka differs: Kafka applies a metadata record even if the AlterPartition response for the same change arrived first.
+    /// Applying the record discards any newer in-flight ISR proposal and its maximal ISR. In the simulator, the leader ignores a
+    /// metadata record whose partition epoch it has already seen.
     fn follow_metadata_as_leader(&mut self, now: &PartitionFacts, members: &Membership, cx: &mut Context<'_>) -> RoleChange {
         if now.partition_epoch == self.partition_epoch {
             return RoleChange::default();

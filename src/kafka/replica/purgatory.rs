@@ -139,7 +139,8 @@ impl Purgatory {
         let is_replica = fetch.request.replica.is_some();
         for item in &fetch.request.partitions {
             if let Some(replica) = partitions.get_mut(item.partition) {
-                // Keep separate lists, because an advance of the high watermark completes only consumer fetches (KAFKA-9952).
+                // List follower and consumer fetches separately, because only consumer fetches complete when the high watermark
+                // advances (KAFKA-9952).
                 let list = if is_replica { &mut replica.waiting.followers } else { &mut replica.waiting.consumers };
                 list.push(id);
             }

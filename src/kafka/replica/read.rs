@@ -25,13 +25,13 @@ use tribunal_model::protocol::{DivergingEpoch, FetchPartition, OffsetSpec};
 use tribunal_model::record::BatchHeader;
 use tribunal_model::time::Timestamp;
 
-/// The kind of client that is fetching. The kind determines which replicas the client may read from and up to which offset.
+/// The kind of client that is fetching. The kind of client determines which replicas it may read from and how far it may read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reader {
     /// A consumer that reads from the leader, up to the high watermark.
     ///
-    /// Kafka differs: Kafka also lets a consumer without a rack read from a follower. In practice, such reads come only from
-    /// clients that do not support leader epochs.
+    /// Kafka differs: Kafka also lets a consumer without a rack read from a follower. In practice, a consumer without a rack reads
+    /// from a follower only if it does not support leader epochs.
     Consumer,
     /// A consumer that may read from any replica, up to that replica's high watermark (KIP-392).
     ConsumerWithRack,
@@ -256,8 +256,8 @@ impl Partition {
                 if self.log.latest_epoch() == Some(leader_epoch) {
                     return Some(DivergingEpoch { epoch: leader_epoch, end_offset: self.log.end_offset() });
                 }
-                // The result is undefined for an epoch that is older than every epoch in the log, so the follower truncates to its
-                // own high watermark.
+                // If the requested epoch is older than every epoch in the log, the leader returns no end offset, so the follower
+                // truncates to its own high watermark.
                 let is_older_than_all = entries.first().is_none_or(|oldest| leader_epoch < oldest.epoch);
                 let larger = entries.iter().find(|entry| entry.epoch > leader_epoch).filter(|_| !is_older_than_all);
                 larger.map(|entry| DivergingEpoch { epoch: leader_epoch, end_offset: entry.start })

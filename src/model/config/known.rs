@@ -11,8 +11,8 @@
 //! were formatted with `ConfigDef.convertToString` (with the word `class` removed from class names), and each range is the string
 //! form of the key's validator.
 //!
-//! The rows of type `undefined` at the end of the table list configuration keys that are missing from all four `ConfigDef`s. In
-//! these rows, the range column explains why the key is listed.
+//! The rows of type `undefined` at the end of the table list configuration keys that are missing from all four `ConfigDef`s. In an
+//! `undefined` row, the range column holds the reason for listing the key.
 
 use std::sync::LazyLock;
 
@@ -46,7 +46,7 @@ pub struct Row {
 }
 
 impl Row {
-    /// Returns whether Apache Kafka 4.3.0 defines the key. Only defined keys have a type, a default and a range.
+    /// Returns whether Apache Kafka 4.3.0 defines the key. A key has a type, a default and a range only if Kafka defines it.
     #[must_use]
     pub fn is_defined(&self) -> bool {
         self.kind != "undefined"

@@ -32,9 +32,9 @@ pub enum Lookup {
 pub enum Hint {
     /// A configuration key with a similar name.
     Nearest(&'static str),
-    /// The user wrote the topic-level name of a setting. The variant holds the corresponding server-level name.
+    /// The user wrote the topic-level name of a setting. The hint contains the setting's server-level name.
     ServerName(&'static str),
-    /// The user wrote the server-level name of a setting. The variant holds the corresponding topic-level name.
+    /// The user wrote the server-level name of a setting. The hint contains the setting's topic-level name.
     TopicName(&'static str),
     /// The configuration key is valid, but belongs to a different kind of component.
     BelongsTo(Owner),
@@ -240,8 +240,8 @@ mod tests {
         assert_eq!(Owner::Topic.lookup("remote.storage.enable"), Lookup::Known);
     }
 
-    /// This test deliberately duplicates the defaults in section 5 of KAFKA.md. The default of any unlisted key must equal Kafka's
-    /// default or one tenth of that value.
+    /// This test deliberately duplicates the defaults in section 5 of KAFKA.md. For any key that the test does not list, the `fast`
+    /// default must equal Kafka's default or one tenth of it.
     #[test]
     fn the_profile_fast_is_exactly_what_the_design_says() {
         let fast: &[(Owner, &str, &str)] = &[

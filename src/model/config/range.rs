@@ -39,7 +39,8 @@ impl BrokerConfig {
         let wait = self.replica_fetch_wait_max;
         at_most("replica.fetch.wait.max.ms", wait, "replica.socket.timeout.ms", self.replica_socket_timeout)?;
         at_most("replica.fetch.wait.max.ms", wait, "replica.lag.time.max.ms", self.replica_lag_time_max)?;
-        // Kafka only logs a warning in this case, but a broker that is fenced between heartbeats can never lead a partition.
+        // Kafka only logs a warning if the heartbeat interval is too long. The simulator rejects such an interval, because a broker
+        // that is fenced between heartbeats can never lead a partition.
         at_most(
             "broker.heartbeat.interval.ms",
             self.broker_heartbeat_interval,

@@ -1,10 +1,10 @@
 //! The behavior and defaults of each Kafka release. One table lists every change from 2.8 (the first release with KRaft) to 4.3,
-//! with the KIP or issue that introduced it. `[cluster] kafka = "3.6"` selects a release, and keys in the scenario file override
-//! the table.
+//! with the KIP or issue that introduced it. `[cluster] kafka = "3.6"` selects a release, and explicit settings in the scenario
+//! file override that release's defaults.
 //!
-//! Invariant: every variant has at least one row. The rows for a setting are adjacent and sorted by release. The latest row at or
-//! before the selected release applies. The final row for each setting matches the current default, so selecting the newest release
-//! is the same as omitting `kafka`.
+//! Invariant: every variant has at least one row. The rows for a setting are adjacent and sorted by release. Each setting takes its
+//! value from the last row that is not newer than the selected release. The final row for each setting matches the current default,
+//! so selecting the newest release is the same as omitting `kafka`.
 //!
 //! Not modeled: ZooKeeper (releases 2.8 to 3.9 behave as in KRaft mode), a `metadata.version` older than the release, and the
 //! defaults of keys that have no effect in the simulator.
@@ -35,7 +35,7 @@ struct ReleaseRow {
     kafka: &'static str,
     /// The value in the `fast` profile.
     fast: &'static str,
-    /// The KIP or issue that changed the setting. The oldest row for a setting has a description instead.
+    /// The KIP or issue that changed the setting. In a setting's oldest row, this field describes the original behavior instead.
     source: &'static str,
 }
 
@@ -80,7 +80,7 @@ const TABLE: &[ReleaseRow] = &[
     rule("prevote", release(4, 0), "on", "KIP-996, KAFKA-16164"),
     rule("check-quorum", OLDEST, "off", "a quorum leader never resigns on its own (KIP-595)"),
     rule("check-quorum", release(3, 7), "on", "KAFKA-15489"),
-    // Every release that supports voter changes has `reconfig-guard`, because voter changes were not supported before 3.9.
+    // `reconfig-guard` is on in every release, because Kafka has had this guard since voter changes were introduced in 3.9.
     rule("reconfig-guard", OLDEST, "on", "part of KIP-853 since its first release (3.9)"),
     rule("voter-uuid", OLDEST, "off", "a voter is identified by its node id only, regardless of its disk (KIP-595)"),
     rule("voter-uuid", release(3, 9), "on", "KIP-853: kraft.version 1"),

@@ -1,4 +1,5 @@
-//! Topic configuration. A server sets the defaults through the `log.` synonyms, and each topic can override them.
+//! Topic configuration. The defaults come from the equivalent server keys (such as `log.retention.ms`), and each topic can override
+//! them.
 
 use super::declare::config;
 use super::policy::{CleanupPolicy, Limit, Ratio, ThrottledReplicas};

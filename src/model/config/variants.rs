@@ -22,8 +22,8 @@ words! {
 words! {
     /// Whether a leader rejects requests that carry a different leader epoch.
     EpochFencing {
-        /// Before KIP-320, the leader does not check the epoch. A fetch from a replica with stale metadata counts as an
-        /// acknowledgment.
+        /// Before KIP-320, the leader does not check the epoch. The leader treats a fetch as an acknowledgment even if the
+        /// follower's metadata is stale.
         "off" Off,
         /// Since KIP-320, the leader returns FENCED_LEADER_EPOCH for an older epoch and UNKNOWN_LEADER_EPOCH for a newer epoch.
         "kip-320" Kip320,
@@ -238,8 +238,8 @@ variants! {
     "voter-uuid" voter_uuid: Switch = On,
     /// Whether the parent directory is also synced when a file is created or renamed (KAFKA-3968, KAFKA-15312).
     "folder-sync" folder_sync: Switch = On,
-    /// Whether the operator formats a replaced disk (`kafka-storage.sh format`) before its server restarts. If the variant is off,
-    /// the server exits at startup.
+    /// Whether the operator formats a replaced disk (`kafka-storage.sh format`) before its server restarts. If this variant is off,
+    /// the disk stays unformatted and the server exits at startup.
     "formats-disks" formats_disks: Switch = On,
     /// Whether a consumer validates its position's leader epoch against a new leader's log before it resumes fetching (KIP-320).
     "position-validation" position_validation: Switch = On,
@@ -260,8 +260,8 @@ variants! {
     "topic-ids" topic_ids: Switch = On,
     /// The point at which the retention period of a tombstone starts.
     "tombstone-clock" tombstone_clock: TombstoneClock = BatchHorizon,
-    /// Whether the log cleaner compacts part of a segment that has more keys than fit in its offset map (KAFKA-3894). If the
-    /// variant is off, the cleaner stops.
+    /// Whether the log cleaner compacts part of a segment that has more keys than fit in its offset map (KAFKA-3894). If this
+    /// variant is off, the log cleaner stops when it encounters such a segment.
     "cleaner-partial-map" cleaner_partial_map: Switch = On,
     /// Whether the log cleaner keeps at least the header of the first batch in each leader epoch. The header tells followers of a
     /// compacted log where the epoch started. No Kafka release keeps these headers.
@@ -272,8 +272,8 @@ variants! {
     /// Whether retention is based on record timestamps (KIP-33). If the variant is off, retention is based on the segment file's
     /// modification time.
     "retention-by-record-time" retention_by_record_time: Switch = On,
-    /// Whether the high watermark stops advancing while the ISR is smaller than `min.insync.replicas` (KAFKA-15583). The variant
-    /// also caps that minimum at the replication factor.
+    /// Whether the high watermark stops advancing while the ISR is smaller than `min.insync.replicas` (KAFKA-15583). This variant
+    /// also caps `min.insync.replicas` at the replication factor.
     "min-isr-hw" min_isr_hw: Switch = On,
     /// Whether `unclean.leader.election.enable` has any effect (KAFKA-12670). An operator can always request an unclean election.
     "unclean-election" unclean_election: Switch = On,
@@ -289,8 +289,8 @@ variants! {
     "batch-split" batch_split: BatchSplit = Halves,
     /// The mechanism that protects transactions against delayed requests.
     "transactions" transactions: TransactionRules = Version2,
-    /// Whether the coordinator rejects transactional offset commits from a consumer that has lost its partitions (KIP-447). The
-    /// variant also makes the new owner wait for pending commits.
+    /// Whether the coordinator rejects transactional offset commits from a consumer that has lost its partitions (KIP-447). If this
+    /// variant is on, a partition's new owner also waits for pending offset commits.
     "txn-offset-fencing" txn_offset_fencing: Switch = On,
     /// Whether a transaction coordinator ignores responses to markers that it sent in an earlier coordinator epoch (KAFKA-16352).
     /// If the variant is off, stale responses count as acknowledgments of the current markers.

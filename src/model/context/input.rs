@@ -237,6 +237,7 @@ pub struct ReplyTo {
     pub purpose: Purpose,
     /// The correlation id of the request.
     pub correlation: CorrelationId,
-    /// The step at which the request was sent. A later response uses this step as the `origin` of its `Trail`.
+    /// The step at which the request was sent. If the response is delayed, this step becomes the `origin` of the response's
+    /// `Trail`.
     pub origin: Step,
 }

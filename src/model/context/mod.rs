@@ -3,7 +3,8 @@
 //! Invariant: a state machine can access only `self`, the input and the context. There is no other source of time, randomness,
 //! network access or disk access. All events, disk operations and messages go through the context, in order.
 //!
-//! Only `sim/disk` implements [`Disk`] with actual storage. The context implements [`Disk`] by counting calls and forwarding them.
+//! Only `sim/disk` implements [`Disk`] with actual storage. The context's [`Disk`] implementation only counts the calls and
+//! forwards them to the simulated disk.
 
 mod input;
 mod outbox;
@@ -86,7 +87,7 @@ pub trait Disk {
     fn set_modified(&mut self, file: FilePath, to: Timestamp) -> Result<(), StorageError>;
 }
 
-/// Read-only access to a disk. Calls never fail, take no simulated time and have no side effects.
+/// Read-only access to a disk. The methods of this trait cannot fail. They take no simulated time and have no side effects.
 pub trait DiskView {
     /// Lists the non-empty directories in sorted order.
     fn folders(&self) -> Vec<Folder>;
@@ -113,7 +114,7 @@ pub struct Moment {
     pub mono: Instant,
     /// The process's wall clock, which may be skewed and may jump.
     pub wall: Timestamp,
-    /// The input's triggering event and originating request.
+    /// The event that triggered the input, and the request from which the input originated.
     pub trail: Trail,
 }
 
@@ -286,8 +287,8 @@ impl<'a> Context<'a> {
     }
 }
 
-/// Disk writes count as side effects of the current input and are dropped once the process has crashed. Reads still work after a
-/// crash, because their results can no longer affect anything. The context records every failure (see
+/// Disk writes count as side effects of the current input and are dropped once the process has crashed. Disk reads are still
+/// allowed after the crash, because the crashed process can no longer act on the results. The context records every failure (see
 /// [`Context::take_disk_failures`]).
 impl Disk for Context<'_> {
     fn append(&mut self, file: FilePath, bytes: Bytes) -> Result<u64, StorageError> {

@@ -83,9 +83,9 @@ pub enum Payload {
 
 /// Collects the events and side effects of one call of `step`, in order.
 ///
-/// Each disk operation and each sent message counts as one side effect. After side effect number `last_effect`, the process keeps
-/// running until it attempts another side effect. The process crashes at that point, and the outbox drops the attempted operation
-/// and everything after it. Every completed side effect is therefore reported, as long as its event is emitted before the next
+/// Each disk operation and each sent message counts as one side effect. A process that has completed `last_effect` side effects
+/// keeps running until it attempts one more. That attempt crashes the process, and the outbox drops the attempted operation and
+/// everything after it. Every completed side effect is therefore reported, as long as its event is emitted before the next
 /// operation.
 #[derive(Debug, Default)]
 pub struct Outbox {
@@ -93,7 +93,7 @@ pub struct Outbox {
     pub events: Vec<(Event, &'static Location<'static>)>,
     /// The side effects produced so far.
     pub effects: Vec<Effect>,
-    /// The step of the next event.
+    /// The step number to assign to the next event.
     pub next_step: Step,
     /// The number of side effects completed so far.
     pub effect_count: u32,

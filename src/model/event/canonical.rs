@@ -191,8 +191,8 @@ impl<T: Field> Field for Option<T> {
     }
 }
 
-/// Encodes an optional value together with a flag. If the flag is false, the encoding is identical to that of the optional value
-/// alone.
+/// Encodes an optional value together with a flag. If the flag is false, the result is the same as encoding only the optional
+/// value.
 pub fn put_flagged<T: Field>(value: &Option<T>, flag: bool, out: &mut Vec<u8>) {
     match value {
         None => out.push(if flag { 2 } else { 0 }),
@@ -398,8 +398,8 @@ impl Field for FileName {
     }
 }
 
-/// Returns the number that identifies the kind of segment file (log or index) in the encoding. This number is added to the base tag
-/// of the file name to form the encoded tag.
+/// Returns the number that identifies the kind of segment file (log or index) in the encoding. A segment file's encoded tag is the
+/// sum of this number and the base tag of the file name.
 fn number_of(part: Part) -> u8 {
     match part {
         Part::Batches => 0,

@@ -150,8 +150,8 @@ fn quoted_key(record: &SentRecord, partition: TopicPartition, ctx: TextContext<'
 
 /// Returns the quoted key of the record that `event` refers to. The key is found by searching backward for the record's send event.
 fn sent_key(send: SendId, partition: TopicPartition, event: &Event, ctx: TextContext<'_>) -> String {
-    // The application passes a record to the producer shortly before the Produce request is sent. No request exists for a record
-    // that timed out in the producer.
+    // Search backward from the Produce request, which is sent shortly after the application passes the record to the producer. Also
+    // search from the current event, because a record that timed out in the producer has no Produce request.
     let starts = [event.trail.origin.some(), Some(event.step)].into_iter().flatten();
     let steps = starts.flat_map(|start| (start.0.saturating_sub(SEARCHED_MAX)..=start.0).rev());
     let mut earlier = steps.filter_map(|step| event_at(ctx.events, Step(step)));

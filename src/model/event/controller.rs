@@ -83,8 +83,8 @@ facts! {
         /// The finalized level of a feature changed.
         [414] FeatureChanged { feature: Arc<String>, level: u16 }
             Change "sets feature {feature} to level {level}"
-            // Every feature level is set when a cluster is created. For a later change, the response to the admin client is the key
-            // event.
+            // Every feature level is set when a cluster is created. When a feature level changes later, the response to the admin
+            // client is the key event.
             beat(false)
         /// The controller allocated a block of producer IDs to a broker.
         [415] ProducerIdsAllocated { broker: BrokerId, first: ProducerId, count: u32 }

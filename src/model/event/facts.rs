@@ -10,21 +10,21 @@
 //! * `Change "…"` specifies the event's [`Mark`](super::Mark) and text. The text is printed after the process name, so it starts
 //!   with a verb in the present tense. Fields are formatted with [`NamedDisplay`](super::text::NamedDisplay).
 //! * `(name = value, …)` after the text defines additional format arguments or overrides how a field is formatted.
-//! * `= function(…)` can be written in place of the `Mark` and the text. The function must return an
+//! * An entry can specify `= function(…)` instead of a `Mark` and a format string. The function must return an
 //!   [`EventText`](super::EventText).
 //! * `beat(condition)` at the end determines whether the event is a key event (see [`Event::is_beat`](super::Event::is_beat)). By
 //!   default, every event is a key event.
 //!
-//! The expressions in an entry can access the event's fields by reference. The expressions can also use the two names declared in
-//! `|…|` at the top of the list. These names refer to the event and its [`TextContext`](super::text::TextContext). The `beat`
-//! condition cannot use the context.
+//! The expressions in an entry can access the event's fields by reference. The expressions can also use the two variables declared
+//! in `|…|` at the start of the macro invocation. The variables hold the event and its [`TextContext`](super::text::TextContext).
+//! The `TextContext` is not available in the `beat` condition.
 
 /// Declares an enum of events with fixed tags, a canonical encoding, display texts and glossary entries.
 macro_rules! facts {
     (@text $ctx:ident [$($field:ident)*] = $function:ident ($($given:tt)*)) => { $function($($given)*) };
     (@text $ctx:ident [$($field:ident)*] $mark:ident $text:literal $(($($arg:ident = $value:expr),+ $(,)?))?) => {{
-        // The argument expressions receive the raw field values. The format string receives wrappers that display each field with
-        // the run's topic and process names. An argument shadows a field with the same name.
+        // The argument expressions receive the raw field values. In the format string, each field is wrapped so that it displays
+        // with the run's topic and process names. An argument shadows a field with the same name.
         $(let given = ($($value,)+);)?
         $(#[allow(unused_variables, reason = "an event's text does not have to use every field")] let $field = $ctx.named($field);)*
         $(let ($($arg,)+) = given;)?

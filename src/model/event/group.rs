@@ -51,7 +51,7 @@ facts! {
         /// A group member advanced to a new epoch, in which it may own the partitions in `owned` (KIP-848).
         [807] MemberReconciled { group: GroupId, member: MemberId, epoch: i32, owned: Arc<Vec<TopicPartition>> }
             Change "moves {member} of group {group} to epoch {epoch} with {owned}"
-        /// A consumer group's offset was committed. `decided` is the step at which the coordinator accepted the offset. The field
+        /// A consumer group's offset was committed. `decided` is the step at which the coordinator accepted the offset. `decided`
         /// is unset if a previous coordinator accepted the offset as part of a transaction.
         [808] OffsetCommitted { group: GroupId, partition: TopicPartition, offset: Offset, member: MemberId, epoch: i32, decided: Step }
             Change "commits offset {offset} of {partition} for group {group}"

@@ -82,7 +82,7 @@ impl Keys {
             GroupKey::Target(_, member) => (format!("{group} {member}"), " target"),
             GroupKey::Current(_, member) => (format!("{group} {member}"), " current"),
         };
-        // For a group member's record, append the record type only if the result still fits.
+        // For a group member's record, append the record type only if the text stays within `most` characters.
         let full = format!("{words}{more}");
         readable(if full.chars().count() <= most { full.as_bytes() } else { words.as_bytes() }, most)
     }

@@ -124,8 +124,8 @@ facts! {
         [226] ProducersForgotten { partition: TopicPartition, producers: u32 }
             Change "expires the state of {count} in {partition}" (count = counted(*producers, "idle producer"))
             beat(false)
-        /// A leader appended the first record of a transaction. Consumers that use `read_committed` cannot read past that offset
-        /// until the transaction ends.
+        /// A leader appended the first record of a transaction. Consumers that use `read_committed` cannot read that record or any
+        /// later record until the transaction ends.
         [227] TransactionBegan { partition: TopicPartition, producer: ProducerId, epoch: ProducerEpoch, first: Offset }
             Change "opens a transaction for producer {producer} (epoch {epoch}) at offset {first} of {partition}"
         /// A leader appended the marker that ends a transaction. `first` is the offset of the transaction's first record in the

@@ -101,7 +101,7 @@ impl Event {
     }
 
     /// Returns a one-line description of the event. `events` holds the run's retained events, starting at step 0. The method
-    /// searches them for the send event of a message or a record.
+    /// searches `events` to find when a message or a record was sent.
     #[must_use]
     pub fn text(&self, names: &Names, events: &[Self]) -> EventText {
         self.fact.text(self, TextContext { names, events })

@@ -62,8 +62,8 @@ facts! {
         /// A broker authenticated the client on a connection.
         [109] ClientAuthenticated { client: ProcessId, connection: ConnectionNumber, identity: Arc<Identity>, access: Access }
             Change "authenticates {client} as {identity}" beat(false)
-        /// A broker rejected a client's password and closed the connection. The error does not reveal to the client whether the
-        /// user exists.
+        /// A broker rejected a client's password and closed the connection. The client cannot tell from the error whether the user
+        /// exists.
         [110] LoginRefused { client: ProcessId, identity: Arc<Identity>, is_known: bool, is_repeated: bool }
             Refused "fails to authenticate {client} as {identity}: {why}"
             (why = if *is_known { "wrong password" } else { "no password is stored for this user" })
@@ -189,9 +189,9 @@ pub enum Purpose {
     Transactions,
     /// Transaction markers, which Kafka sends over dedicated connections.
     Markers,
-    /// Requests from one of a service's clients.
+    /// Requests from a Kafka client within a service.
     Service(u8),
-    /// Requests from one of a service's clients to its group coordinator.
+    /// Requests from a Kafka client within a service to the client's group coordinator.
     ServiceCoordinator(u8),
 }
 
@@ -214,7 +214,8 @@ impl Purpose {
         }
     }
 
-    /// Returns a numeric code for the connection's purpose. The code keeps random choices independent across purposes.
+    /// Returns a numeric code for the connection's purpose. Random choices include this code, so that connections with different
+    /// purposes get independent random values.
     #[must_use]
     pub fn number(self) -> u64 {
         u64::from(self.tag()) | u64::from(self.service_client().unwrap_or(0)) << u8::BITS

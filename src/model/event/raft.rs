@@ -26,9 +26,9 @@ facts! {
             Change "{role} in quorum {epoch}" (role = role_text(*role, *leader))
             beat(match role {
                 QuorumRole::Prospective | QuorumRole::Candidate => true,
-                // Every broker also follows the quorum leader, but only controllers are worth reporting.
+                // Brokers also follow the quorum leader, but becoming a follower is a key event only for controllers.
                 QuorumRole::Follower => matches!(event.process, ProcessId::Controller(_)),
-                // The election or the resignation is already a key event.
+                // A separate key event already reports the leader's election or resignation.
                 QuorumRole::Leader | QuorumRole::Resigned | QuorumRole::Unattached => false,
             })
         /// A voter granted its vote for an epoch to a candidate and persisted the vote to disk.

@@ -28,7 +28,7 @@ facts! {
         [304] FollowerProgressed { partition: TopicPartition, follower: BrokerId, end: Offset }
             Received "receives a fetch from {follower} at offset {end} of {partition}{replicated}"
             (replicated = optional(end.previous(), |last| format!(", so {follower} has replicated offset {last}")))
-            // The first fetch of an empty log shows no progress.
+            // A fetch at offset 0 is not a key event, because the follower has not replicated anything yet.
             beat(end.0 > 0)
         /// A leader proposed an ISR change to the controller. Until the controller responds, a record is committed only when every
         /// member of the maximal ISR has it.
@@ -61,8 +61,8 @@ facts! {
         [313] StableOffsetHeld { partition: TopicPartition, offset: Offset }
             Change "holds read_committed consumers at offset {offset} of {partition} until a transaction ends"
             beat(false)
-        /// A leader dropped the response to a request with several transaction markers. Apache Kafka behaves the same way. The
-        /// response is lost if the broker no longer hosts the partitions of the last markers and writes the other markers
+        /// A leader never responded to a request with several transaction markers. As in Apache Kafka, the response is lost if the
+        /// request's last markers are for partitions that the broker no longer hosts, and the writes of all other markers complete
         /// immediately.
         [314] MarkersUnanswered { coordinator: ProcessId, markers: u32 }
             Refused "never acknowledges {markers} from {coordinator}, because the last marker is for a missing partition"

@@ -1,4 +1,5 @@
-//! The fields and texts of events about authentication, ACLs and certificates. All names are escaped because clients choose them.
+//! The fields and texts of events about authentication, ACLs and certificates. Names in these texts are escaped, because they come
+//! from clients.
 
 use std::fmt::{self, Formatter};
 use std::sync::Arc;

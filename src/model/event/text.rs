@@ -34,7 +34,7 @@ pub enum Mark {
     Clock,
     /// Records, offsets or topics were removed.
     Cut,
-    /// A message, data on disk or a group membership was lost.
+    /// A message or data on disk was lost, or a consumer lost its group membership.
     Lost,
     /// A request was rejected.
     Refused,

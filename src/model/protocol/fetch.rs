@@ -104,7 +104,7 @@ pub struct LeaderIdAndEpoch {
 
 impl FetchedPartition {
     /// Returns the offset to show in the trace. The result is the divergence offset if there is one, and otherwise the first
-    /// batch's base offset. If neither exists, the result is the high watermark.
+    /// batch's base offset. If the response has neither a divergence offset nor a batch, the result is the high watermark.
     fn telling_offset(&self) -> Offset {
         let diverging = self.diverging_epoch.map(|diverging| diverging.end_offset);
         let first = self.batches.first().and_then(|batch| base_offset_of(batch));

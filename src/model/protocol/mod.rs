@@ -209,7 +209,7 @@ macro_rules! apis {
 /// The server role that handles a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Responder {
-    /// Any broker, or the leader of the partition.
+    /// A broker, which must be the partition leader for some APIs.
     Broker,
     /// The active controller, to which brokers forward the requests of clients (KIP-590).
     Controller,
@@ -305,7 +305,8 @@ apis! { $
     }
 }
 
-// ConsumerGroupHeartbeat requests are rare and twice as large as any other request. Boxing them keeps the `Request` enum small.
+// ConsumerGroupHeartbeat requests are rare and twice as large as any other request. They are boxed to keep the `Request` enum
+// small.
 impl From<ConsumerGroupHeartbeatRequest> for Request {
     fn from(request: ConsumerGroupHeartbeatRequest) -> Self {
         Self::ConsumerGroupHeartbeat(Box::new(request))

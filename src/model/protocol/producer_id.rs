@@ -11,7 +11,7 @@ use crate::time::Duration;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InitProducerIdRequest {
     /// The transactional id, if any. A request with a transactional id must go to the transaction coordinator. Any broker can
-    /// handle a request without one.
+    /// handle a request that has no transactional id.
     pub transactional_id: Option<TransactionalId>,
     /// The value of `transaction.timeout.ms`.
     pub timeout: Duration,

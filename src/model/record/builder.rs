@@ -106,8 +106,8 @@ impl BatchBuilder {
     }
 }
 
-/// Encodes a batch from a header and records, using the compression type in the header's attributes. The function computes the size
-/// and checksum.
+/// Encodes a batch from a header and records, using the compression type in the header's attributes. The batch's size and checksum
+/// are computed from the encoded bytes.
 ///
 /// The record offsets must be within the header's offset range. Each record is encoded with the producer's timestamp. With
 /// LogAppendTime, consumers use the header's timestamp instead.
