@@ -25,8 +25,8 @@ impl DrawnScenario {
             return Ok(Self(scenario.clone()));
         }
         let text = format!("{}\n\n{}\n", scenario.text.trim_end(), tables.trim_end());
-        // TOML does not allow `[[faults]]` after `faults = [ … ]`. In that case, the whole text is regenerated and loses its
-        // comments.
+        // TOML does not allow `[[faults]]` after `faults = [ … ]`. If the scenario uses the inline form, its text is regenerated
+        // and its comments are lost.
         let text = if text.parse::<Table>().is_ok() { text } else { merged(&scenario.text, tables).unwrap_or(text) };
         let mut read = Scenario::read(&text, &scenario.file)?;
         if !scenario.settings.is_empty() {

@@ -44,7 +44,7 @@ const FAULTS: usize = 4;
 /// The granularity of generated times. A time such as `1.25s` is easier to read than `1.251738s`, and the seed still varies the
 /// exact timing.
 const TICK: Duration = Duration(50_000);
-/// The maximum number of partition leaders to target. Targeting more leaders would add no new behavior.
+/// The maximum number of partition leaders to target. Faults on additional leaders would not exercise any new behavior.
 const LEADERS: u32 = 3;
 
 /// Generates copies of `scenario` with zero to four additional faults.
@@ -110,9 +110,9 @@ pub fn faults_of(scenario: &Scenario, kinds: &[ChaosKind]) -> impl Strategy<Valu
 pub(super) struct FaultDraw {
     kind: usize,
     target: usize,
-    /// The start time, in thousandths of the period in which faults can start.
+    /// The fault's start time, as a fraction (in thousandths) of the time window in which faults can start.
     at: u64,
-    /// The duration, in thousandths of the maximum duration.
+    /// The fault's duration, as a fraction (in thousandths) of the maximum duration.
     lasts: u64,
 }
 
@@ -167,8 +167,8 @@ fn table(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> 
     table
 }
 
-/// The possible fault targets, simplest first. Each target is a pair of names. For a link fault, the second name is the other end
-/// of the link. For any other fault, the second name is empty.
+/// The possible fault targets, simplest first. Each fault target is stored as two strings. For a link fault, the strings name the
+/// two ends of the link. Other faults have a single target and leave the second string empty.
 struct Targets {
     servers: Vec<[String; 2]>,
     /// The brokers that can lose power without losing acknowledged records.
@@ -192,7 +192,7 @@ impl Targets {
 
         // In a scenario with services, faults do not target the other clients, which only supply the workload. If a producer
         // crashed, its last batch could be stored after batches that it sent after restarting. A service test should not have to
-        // allow that reordering.
+        // tolerate records that are reordered by a producer crash.
         let consumers = scenario.consumers.iter().map(|consumer| consumer.setup.process);
         let producers = scenario.producers.iter().map(|producer| producer.setup.process);
         let services = scenario.services.iter().map(|service| service.setup.process);

@@ -64,7 +64,7 @@ mod runner;
 mod services;
 
 pub use assertion::{TestFailure, assert_passed, assert_passed_with, check_seeds, check_seeds_with};
-// The former names of these items.
+// Aliases that keep the former names of the assertions working.
 #[doc(hidden)]
 pub use assertion::{
     TestFailure as NotKept, assert_passed as assert_kept, assert_passed_with as assert_kept_with, check_seeds as kept,

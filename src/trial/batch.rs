@@ -36,10 +36,11 @@ pub struct Failure {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum FailureKind {
-    /// A check was violated. The value is the [`ViolationKind`](crate::check::ViolationKind). If the check has only one kind of
-    /// violation, the value is the check's name.
+    /// A check was violated. This variant holds the [`ViolationKind`](crate::check::ViolationKind), or the check's name if the
+    /// check has only one kind of violation.
     Violation(String),
-    /// A count differs from its expected value. The value is the counter's name, or the topic passed to `ServiceTrial::count`.
+    /// A counter or a topic's record count differs from its expected value. This variant holds the counter's name, or the topic
+    /// passed to `ServiceTrial::count`.
     WrongCount(String),
     /// `ServiceTrial::each` found an input record that has no output record.
     MissingOutput,
@@ -145,8 +146,8 @@ pub struct Batch {
     pub failed: u64,
     /// All failures, sorted by seed.
     pub failures: Vec<Failure>,
-    /// The kinds of the failures, indexed by seed and check name. If a check failed several times for one seed, the kinds are in
-    /// the same order as the corresponding entries in `failures`. [`Batch::failures_with_kinds`] pairs each failure with its kind.
+    /// The kinds of the failures, indexed by seed and check name. If a check failed several times for one seed, its failure kinds
+    /// are listed in the same order as its entries in `failures`. [`Batch::failures_with_kinds`] pairs each failure with its kind.
     pub failure_kinds: BTreeMap<(u64, &'static str), Vec<FailureKind>>,
     /// The runs that lost an acknowledged record but still passed, sorted by seed. A loss is not a failure if the configuration
     /// does not guarantee durability or if the scenario expects the loss.
@@ -162,8 +163,8 @@ pub struct Batch {
     pub known: BTreeMap<KafkaFault, (u64, u64)>,
     /// The disks that were protected from random faults because each held the last in-sync replica of a partition.
     pub spared: Spared,
-    /// The coverage points that were reached. Each coverage point maps to the lowest seed and the number of runs that reached it.
-    /// Any entry of [`MARKS`] that is missing from this map was not tested.
+    /// The coverage points that were reached. Each coverage point maps to the lowest seed that reached it and the number of runs
+    /// that reached it. Any entry of [`MARKS`] that is missing from this map was not tested.
     pub marks: BTreeMap<&'static Mark, (u64, u64)>,
     /// The total number of events in all runs.
     pub events: u64,
@@ -322,7 +323,7 @@ impl Batch {
         self.failed = self.failed.max(1);
     }
 
-    /// Adds the failure for a custom check that no run exercised.
+    /// Records a failure because no run exercised the custom check.
     pub(crate) fn add_unexercised_check(&mut self, first_seed: u64, check: &'static str) {
         self.add_untested(first_seed, check, "no run exercised this check");
     }

@@ -23,11 +23,11 @@ const SPARED: u64 = 1;
 /// The maximum number of bisection steps. This limit is enough to locate the point of no return to within a few simulator steps.
 const HALVINGS: u32 = 10;
 
-/// The number of failing continuations from one fork point.
+/// A point at which a run was forked, and the number of forked runs that failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DoomedMoment {
     pub at: Instant,
-    /// The step number of the next event.
+    /// The step number of the first event after the fork point.
     pub step: Step,
     pub failing: u64,
 }
@@ -39,7 +39,7 @@ pub struct Doom {
     pub futures: u64,
     /// The fork points in chronological order. The last fork point is at the time of the failure.
     pub moments: Vec<DoomedMoment>,
-    /// The two steps between which the failure became inevitable. At the earlier of these steps, the run could still have passed.
+    /// The two steps between which the failure became inevitable. At the first step of the pair, the run could still have passed.
     pub decided: Option<(Step, Step)>,
 }
 
@@ -61,7 +61,7 @@ impl Frame {
     }
 
     /// Continues the run with different seeds, and returns how many of the continuations violate `check`. `futures` is the number
-    /// of seeds to try.
+    /// of continuations to run, each with its own seed.
     fn failing(&self, check: &str, futures: u64) -> u64 {
         let one = |seed| {
             let Self { mut session, mut checks } = self.clone();
@@ -119,8 +119,8 @@ pub fn doom_until(
         let mut late = decided;
         let mut step = Step(0);
         for _ in 0..HALVINGS {
-            // All fork points have been reported by now, so allow the caller to cancel the bisection if it does not need a more
-            // precise result.
+            // The caller has already received the result for every fork point. Let it cancel the bisection if that result is
+            // precise enough.
             if progress(&moments).is_break() {
                 break;
             }

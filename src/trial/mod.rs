@@ -39,7 +39,7 @@ pub use options::Trial;
 #[derive(Debug)]
 pub struct Outcome {
     pub seed: u64,
-    /// The size of the run and the faults that were injected.
+    /// Statistics about the run, and the faults that were injected.
     pub summary: RunSummary,
     /// A hash of all events in the run.
     pub hash: u64,
@@ -231,8 +231,8 @@ fn missing_topics(scenario: &Scenario, names: &Names) -> Vec<String> {
 
 fn warnings(scenario: &Scenario, summary: &RunSummary, checks: &[CheckResult]) -> Vec<String> {
     let mut warnings = Vec::new();
-    // A scripted fault that has no effect is probably an error in the scenario. A random fault may simply have had no target when
-    // it fired.
+    // A scripted fault that has no effect is probably an error in the scenario. A random fault needs no warning, because it can
+    // fire when no suitable target exists.
     for fault in summary.faults.iter().filter(|fault| !fault.is_random && fault.effect.is_nothing()) {
         warnings.push(format!("this fault had no effect: {}", fault.text));
     }

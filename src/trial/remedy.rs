@@ -28,7 +28,8 @@ pub fn confirm(verdict: Verdict, violated: &CheckResult, scenario: &Scenario, se
     if verdict.suggestions().is_empty() && tried.is_empty() { verdict } else { verdict.kept_by_none(&tried) }
 }
 
-/// Returns one suggested fix for each older Kafka behavior that the scenario enables. Each fix switches to the current behavior.
+/// Returns one suggested fix for each older Kafka behavior that the scenario enables. Each fix replaces one older behavior with the
+/// behavior of the current Kafka release.
 fn current_rules(scenario: &Scenario) -> Vec<Suggestion> {
     let replaced = Variants::ALL.iter().filter(|variant| scenario.variants.word(variant.name) != Some(variant.default));
     let suggestion = |variant: &Variant| {

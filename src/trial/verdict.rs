@@ -34,7 +34,8 @@ impl Outcome {
     #[must_use]
     pub fn verdict_with_command(&self, check: &CheckResult, again: Option<&str>) -> Verdict {
         let verdict = Verdict::of(self.events(), check, again);
-        // Fixes cannot be verified for a custom check. The rerun would not include that check, so every fix would appear to work.
+        // Fixes cannot be verified for a custom check. Rerunning the scenario would not evaluate the custom check, so every fix
+        // would appear to work.
         let can_be_tried = (is_violated(check) || verdict.lost_record().is_some()) && claim(check.name).is_some();
         match self.scenario.as_deref().filter(|_| can_be_tried) {
             Some(scenario) => remedy::confirm(verdict, check, scenario, self.seed),

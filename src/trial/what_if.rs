@@ -20,7 +20,7 @@ const AHEAD: usize = 300;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
     Process(ProcessId),
-    /// The message that was sent at this step.
+    /// A message, identified by the step at which it was sent.
     Message(Step),
 }
 
@@ -32,7 +32,7 @@ pub struct Change {
     pub argument: Argument,
 }
 
-/// A change expressed as a command-line argument.
+/// A change to a run, expressed as a command-line argument.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Argument {
     /// The value of a `--fault` option.
@@ -220,7 +220,8 @@ fn of_answer(events: &[Event], names: &Names, sent: Step) -> Vec<Change> {
             Some((process, Fact::Network(NetworkFact::MessageSent { message: other, .. })))
                 if process == client && (other.api, other.is_response) == (message.api, false))
     };
-    // The response fault starts just after this request was sent, and counts requests in the order in which brokers receive them.
+    // The response fault becomes active just after this request is sent. The fault selects its target by counting requests in the
+    // order in which brokers receive them.
     let at = request.at.plus(Duration(1));
     let later = events.get(usize::try_from(request.step.0).unwrap_or(usize::MAX)..).unwrap_or(&[]).iter();
     let mut read = later.filter(|event| event.at >= at).filter_map(|event| match event.fact {
@@ -234,7 +235,7 @@ fn of_answer(events: &[Event], names: &Names, sent: Step) -> Vec<Change> {
         argument: Argument::Fault(format!("at = \"{at}\", response = \"{api}={harm},from={from},client={client}\"")),
     };
     let mut changes = if message.is_response {
-        // Delaying the response is already offered as a message fault.
+        // Do not offer a delay here, because the network faults for this response already include one.
         vec![change("is dropped, and the broker closes the connection", "drop")]
     } else {
         vec![

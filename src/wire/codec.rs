@@ -129,7 +129,8 @@ pub trait Wire: Sized {
     fn write(&self, out: &mut Vec<u8>, at: Version);
 }
 
-/// A protocol struct, which can be an array element. A nullable struct is preceded by a byte that indicates whether it is null.
+/// A struct in the Kafka protocol, which can also be used as the element type of an array. A nullable struct is preceded by a byte
+/// that indicates whether it is null.
 pub trait Struct: Wire {}
 
 /// A UUID, such as a topic ID (KIP-516). The all-zero value represents the absence of an ID.

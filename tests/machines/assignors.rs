@@ -272,8 +272,8 @@ fn a_chain_of_members_evens_out_what_no_single_move_can() {
     assert_eq!(sizes, [2, 2, 1], "{plan:?}");
 }
 
-/// Finds the optimal assignment by brute force. Returns the smallest sum of squared per-member partition counts, and the fewest
-/// partition moves that achieve that sum.
+/// Finds the optimal assignment by brute force. Returns the lowest possible imbalance (the sum of the squares of the members'
+/// partition counts) and the fewest partition moves needed to reach it.
 fn best(vector: &Vector, left: &[NamedPartition], plan: &mut Assignment) -> (usize, usize) {
     let Some((first, rest)) = left.split_first() else { return (unevenness(plan), vector.moved(plan)) };
     let takers = vector.members.iter().filter(|member| member.subscription.topics.contains(&first.topic));

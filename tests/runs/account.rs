@@ -32,7 +32,7 @@ fn is_violated(check: &&CheckResult) -> bool {
     check.status == Status::Violated
 }
 
-/// Builds a scenario with brokers, a topic and one producer, followed by the test's own additions.
+/// Builds a scenario with brokers, a topic and one producer, and appends the TOML in `rest`.
 fn orders(brokers: u16, copies: u16, rest: &str) -> Scenario {
     read(&format!(
         "name = \"orders\"\nduration = \"20s\"\nprofile = \"kafka\"\n[cluster]\nbrokers = {brokers}\n[[topics]]\nname = \"orders\"\n\

@@ -153,7 +153,7 @@ fn a_producer_without_acks_finds_the_new_leader() {
 #[test]
 fn a_follower_that_is_back_within_its_session_replicates_at_once() {
     each("follower-back-within-its-session", |lived, run| {
-        // The broker restarts after 3 s. On Kafka, the pause was 3.0 to 5.6 s including startup.
+        // The broker restarts after 3 s. On Apache Kafka, writes paused for 3.0 to 5.6 s, including the broker's startup time.
         assert!(lived.longest_pause < seconds(56), "{run}: {:?}", lived.longest_pause);
     });
 }

@@ -38,7 +38,7 @@ fn a_loss_by_luck_is_open_at_first_and_decided_before_its_end() {
     let seed = (0..100).find(loses).expect("some seed loses a record");
     let way = doom(&scenario, seed, "any-ack-durable", FUTURES).expect("this one does");
     let failing: Vec<u64> = way.moments.iter().map(|moment| moment.failing).collect();
-    // Every run that is forked at the step of the failure also contains the failure.
+    // At the last fork point the failure has already happened, so every forked run fails.
     assert_eq!(failing.last(), Some(&FUTURES), "{failing:?}");
     assert!(failing.first() < Some(&(FUTURES - 1)), "{failing:?}");
     let (open, decided) = way.decided.expect("it was open");

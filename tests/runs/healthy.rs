@@ -54,8 +54,8 @@ fn the_last_stable_offset_is_never_below_the_log_start() {
     assert_eq!((read, lookups), (1, 1), "it reads the records of the transaction when that is committed");
 }
 
-/// A broker loses a log directory, so a `__transaction_state` partition temporarily has too few replicas. A state change that
-/// cannot be written is rolled back.
+/// A broker loses a log directory, so a `__transaction_state` partition temporarily has too few replicas. The coordinator rolls
+/// back any transaction state change that it cannot write to the log.
 #[test]
 fn a_transactional_id_goes_on_after_a_lost_log_directory() {
     for seed in 1..=3 {

@@ -18,8 +18,8 @@ const GENERATED: &str = "../src/wire/messages.rs";
 /// The layer of each module. A module may import only from lower layers. Cargo enforces this rule between crates, and this test
 /// enforces it within each crate.
 const LAYERS: &[(&str, u32)] = &[
-    // The `compat` module holds legacy paths that `sim` still exports. No other module uses those paths, and the modules that they
-    // point to are not checked.
+    // The `compat` module holds legacy paths that `sim` still exports. No other module uses the legacy paths, so this test does not
+    // check what `compat` imports.
     ("compat", 0),
     ("ids", 0),
     ("sorted", 0),

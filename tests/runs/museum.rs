@@ -44,8 +44,8 @@ fn p4() -> Scenario {
     exhibits().into_iter().find_map(|(name, scenario)| (name == "p4-slow-broker").then_some(scenario)).expect("p4 is an exhibit")
 }
 
-/// Exhibit p4 only checks how many records the busiest partition received. This test verifies that the partition is on the slow
-/// broker.
+/// Exhibit p4 only checks how many records the busiest partition received. This test verifies that the busiest partition is on the
+/// slow broker.
 #[test]
 fn the_busiest_partition_of_p4_is_that_of_the_slow_broker() {
     let scenario = p4();

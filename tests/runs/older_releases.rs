@@ -11,7 +11,7 @@ use tribunal::trial::Trial;
 const WRITER: &str = "[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = { acks = \"all\" }\n\
                       load = { from = \"3s\", until = \"28s\", rate = 20, keys = 4 }\n";
 
-/// Runs three brokers of the given release for 30 s, with the test's own additions.
+/// Runs a 30 s scenario that consists of three brokers of the given Kafka release and the TOML in `parts`.
 fn run(kafka: &str, parts: &str) -> Vec<Event> {
     let text = format!(
         "name = \"older\"\nstory = \"An older release.\"\nduration = \"30s\"\n\n[cluster]\nbrokers = 3\nkafka = \"{kafka}\"\n\n{parts}"

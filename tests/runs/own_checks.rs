@@ -1,4 +1,4 @@
-//! Tests custom checks that a program supplies.
+//! Tests custom checks, which are defined by users of the library.
 
 use tribunal::{ClientFact, CustomCheck, Duration, Event, Fact, ReplicaFact, RunState, Scenario, Status, Trial};
 
@@ -15,7 +15,7 @@ fn scenario() -> Scenario {
 #[derive(Default)]
 struct Watermarks {
     cases: u64,
-    /// An offset that the high watermark must not reach.
+    /// The check fails if the high watermark reaches this offset.
     limit: Option<u64>,
 }
 

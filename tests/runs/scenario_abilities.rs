@@ -13,7 +13,7 @@ use tribunal::trial::{self, Outcome, Trial};
 const B1: ProcessId = ProcessId::Broker(BrokerId(1));
 const K2: ProcessId = ProcessId::Controller(2);
 
-/// Runs a three-broker scenario with the test's own additions.
+/// Runs a three-broker scenario that is extended with the TOML in `head` and `body`.
 fn run(head: &str, body: &str) -> Outcome {
     let text = format!(
         "name = \"ability\"\nduration = \"8s\"\nluck = \"none\"\n[cluster]\nbrokers = 3\n{head}\n[[topics]]\nname = \"orders\"\n\

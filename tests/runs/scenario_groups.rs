@@ -195,8 +195,8 @@ fn a_consumer_that_is_shut_down_closes_and_comes_back() {
     assert_eq!(outcome.summary.faults.first().map(|fault| fault.effect.asked), Some(2));
 }
 
-/// In the trace, the fetch response causes the poll, and the poll causes the processing of each record that it returned. Neither
-/// cause depends on which event came immediately before.
+/// In the trace, the fetch response causes the poll, and the poll causes the processing of each record that it returned. These
+/// causal links are the same no matter which other events occur in between.
 #[test]
 fn a_record_is_processed_because_of_the_poll_that_has_it() {
     let outcome = run("[[consumers]]\nid = \"c1\"\ngroup = \"g1\"\ntopics = [\"orders\"]\n\

@@ -1,6 +1,6 @@
 //! Tests the exact location, message and hint that the scenario parser reports for invalid files.
 //!
-//! Each case is the `06-lost-ack` file with one change.
+//! Each test case makes one change to the `06-lost-ack` scenario file.
 
 use tribunal::scenario::{Scenario, stories};
 

@@ -39,8 +39,8 @@ impl Bench {
         act(&mut Context::new(moment, &mut self.disk, &mut self.choices, &mut self.out))
     }
 
-    /// Runs `act`, kills the process partway through, and discards the emitted events. `effects` is the number of side effects to
-    /// allow.
+    /// Runs `act`, kills the process partway through, and discards the emitted events. `effects` is the number of side effects that
+    /// the process performs before it is killed.
     pub fn killed_turn<T>(&mut self, effects: u32, act: impl FnOnce(&mut Context<'_>) -> T) {
         self.out = Outbox { last_effect: Some(effects), ..Outbox::default() };
         self.turn(act);

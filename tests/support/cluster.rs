@@ -33,8 +33,8 @@ pub struct Settings {
 
 /// A state machine that a test cluster can start.
 pub trait Member: Machine {
-    /// The kind of connection that is reset immediately when a process of this type crashes. With `None`, peers only notice the
-    /// crash on their next send.
+    /// The kind of connection that is reset immediately when a process of this type crashes. If this is `None`, peers do not detect
+    /// the crash until they next send a message to the process.
     const RESET: Option<Purpose> = None;
 
     fn build(process: ProcessId, settings: &Settings) -> Self;
@@ -94,8 +94,8 @@ struct Seat<M> {
     server: Server<M>,
     is_up: bool,
     deaths: u32,
-    /// The simulated time at which the server's own clock read zero. The value is negative if the server's clock was advanced past
-    /// the cluster's time.
+    /// The simulated time at which the server's own clock read zero. This time is negative if the test has moved the server's clock
+    /// ahead of the cluster's clock.
     began: i64,
 }
 
@@ -394,7 +394,8 @@ impl<M: Member> Cluster<M> {
         }
     }
 
-    /// Returns the number that identifies a client's connection to a server. The number changes after every crash or disconnect.
+    /// Returns the number that identifies a client's connection to a server. A new connection number is used after every crash or
+    /// disconnect.
     fn connection(&self, client: ProcessId, server: ProcessId, purpose: Purpose) -> ConnectionNumber {
         let deaths = |process| self.servers.get(&process).map_or(0, |seat| seat.deaths);
         let closed = self.closed.get(&(client, server, purpose)).copied().unwrap_or(0);

@@ -43,7 +43,8 @@ impl GroupDesk {
         Self {
             group: ConsumerGroup::new(GroupId::new("g1".to_owned())),
             topics: TopicsView::default(),
-            // Most scripts and property tests check the assignment itself, not its timing.
+            // Compute assignments without delay, because most golden scripts and property tests check the assignment and not its
+            // timing.
             config: BrokerConfig { group_consumer_assignment_interval: Duration::ZERO, ..BrokerConfig::of(Profile::Kafka) },
             now: Instant::ZERO,
             facts: Vec::new(),

@@ -135,7 +135,7 @@ impl Quorum {
     }
 }
 
-/// Serializes a record with its offset for a snapshot, so that tests can compare histories.
+/// Serializes a record and its offset for storage in a snapshot, so that tests can compare histories.
 fn pack((offset, record): &(Offset, Bytes)) -> Bytes {
     Bytes::from([&offset.0.to_le_bytes(), record.as_ref()].concat())
 }

@@ -87,7 +87,8 @@ fn measure(mut model: Model) {
     }
 }
 
-/// Returns steps scattered across the run. The steps are multiples of a number that is coprime with the run's length.
+/// Returns steps scattered across the run. To avoid repeats, the distance between successive steps is coprime with the number of
+/// steps in the run.
 fn places() -> impl Iterator<Item = Step> {
     (1..=PLACES).map(|nth| Step(u32::try_from(u64::from(nth) * 618_033 % u64::from(LONG)).unwrap_or(0)))
 }
@@ -105,7 +106,7 @@ fn print(what: &str, mut times: Vec<u128>, unit: u128, goal: &str) {
 }
 
 /// Runs the `storm` scenario with the given settings, extending its load and faults until the run has at least `events` events. The
-/// trace includes the final event, because explaining that event requires examining every record.
+/// trace includes the run's final event, which is expensive to explain because the UI must examine every record.
 fn storm(events: u32, settings: &[(&str, &str)]) -> Trace {
     // One minute of `storm` produces more than 40,000 events.
     let more = (events / 40_000) * 60;

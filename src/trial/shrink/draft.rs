@@ -120,8 +120,8 @@ impl Draft {
         let place = |key: &str| ORDER.iter().position(|known| *known == key);
         let mut sections: Vec<_> = self.0.iter().filter(|(_, value)| is_section(value)).collect();
         sections.sort_by_key(|(key, _)| place(key));
-        // Prefer inline tables for readability. Print them first, because TOML assigns every key after a section
-        // header to that section.
+        // Prefer inline tables for readability. Print the inline tables first, because in TOML every key after a section header
+        // belongs to that section.
         let (short, long): (Vec<_>, Vec<_>) = sections.into_iter().partition(|(key, value)| inline(key, value).is_some());
         text.extend(short.iter().filter_map(|(key, value)| inline(key, value)));
         for (key, section) in long {
@@ -138,7 +138,7 @@ impl Draft {
     }
 }
 
-/// Formats a section with one line per table. Returns `None` if any line would be too long.
+/// Formats a TOML section as inline tables, one per line. Returns `None` if any line would be too long.
 fn inline(key: &str, section: &Value) -> Option<String> {
     let line = |table: &Table| {
         let entries: Vec<_> = in_order(table).into_iter().map(|(key, value)| format!("{} = {value}", written(key))).collect();

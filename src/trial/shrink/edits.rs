@@ -7,7 +7,8 @@ use super::draft::Draft;
 use crate::scenario::{read_time, time_text};
 use crate::time::Duration;
 
-/// The lists in a scenario that the shrinker can shorten. The lists whose elements cause the most events come first.
+/// The lists in a scenario that the shrinker can shorten. The lists are ordered by how many events their elements generate, highest
+/// first.
 pub(super) const LISTS: [&str; 10] =
     ["faults", "admin", "consumers", "producers", "topics", "servers", "clocks", "vary", "choices", "network"];
 
@@ -108,8 +109,8 @@ fn variations(value: &Value, removes: bool, simpler: &dyn Fn(&Value) -> Vec<Valu
     match value {
         Value::Table(table) => {
             for (key, inner) in table {
-                // Keep the seed and the randomness mode. Removing them would only restore the defaults, which makes the run no
-                // easier to understand.
+                // Keep the seed and the randomness mode. Removing these keys would only restore their default values and would not
+                // make the run easier to understand.
                 let is_kept = ["seed", "name", "randomness", "luck"].contains(&key.as_str());
                 if removes && !is_kept {
                     let rest: Table =
@@ -264,7 +265,7 @@ pub(super) fn closer(draft: &Draft) -> Vec<Draft> {
     shorter.collect()
 }
 
-/// The keys whose values are points in time. All other time values are durations.
+/// The scenario keys whose values are points in time. Under any other key, a time is a duration.
 const POINTS: [&str; 6] = ["at", "from", "until", "start", "stop", "duration"];
 
 fn shift(table: &mut Table, by: Duration) {

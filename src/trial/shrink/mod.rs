@@ -37,15 +37,15 @@ use crate::time::Duration;
 
 /// The maximum number of passes over all edits. One successful edit can make another edit possible.
 const ROUNDS: usize = 5;
-/// The maximum number of pinned choices in the shrunk scenario. If the failure needs more pinned choices, the scenario stays random
-/// and keeps its seed. A long list of choices would not make the failure easier to understand.
+/// The maximum number of pinned choices in the shrunk scenario. If reproducing the failure takes more pinned choices than this, the
+/// scenario keeps its seed and leaves randomness enabled. A long list of choices would not make the failure easier to understand.
 const PINS_MAX: usize = 8;
 /// The number of alternative seeds to try for each edit. A fault that is needed with one seed may be unnecessary with another seed.
 const OTHER_SEEDS: usize = 12;
 /// The total number of events that the search may simulate. Simulating this many events takes about 30 seconds on two fast cores.
 const BUDGET: u64 = 40_000_000;
-/// A run may process at most this many simulator inputs per allowed event. A run that processes more
-/// inputs is mostly idle and is abandoned.
+/// The maximum number of simulator inputs that a run may process for each event in its budget. The shrinker abandons a run that
+/// exceeds this limit, because such a run is mostly idle.
 const TURNS_PER_EVENT: u64 = 50;
 
 /// The behavior that the shrunk scenario must still reproduce.
@@ -203,8 +203,8 @@ fn run(scenario: &Scenario, seed: u64, goal: &Goal, limit: u64) -> Option<Ran> {
     is_within(&world).then(|| Ran { checks: checks.finish(), events: u64::from(world.next_step().0), stored_again, account })
 }
 
-/// Returns the kind of violation if the run shows the behavior that `goal` requires. If `goal` is not a check violation, the kind
-/// is an empty string.
+/// Returns the kind of violation if the run shows the behavior that `goal` requires. Returns an empty string if the run meets a
+/// goal that does not involve a check.
 fn shown(ran: &Ran, goal: &Goal) -> Option<String> {
     match goal {
         Goal::Violated(name) => ran
@@ -259,7 +259,7 @@ impl Search<'_> {
                 break;
             }
         }
-        // The remaining runs are small and cheap, so try each edit with more seeds.
+        // The scenario is now small and fast to run, so try each edit with more seeds.
         self.other_seeds = OTHER_SEEDS;
         self.remove();
         self.sweep(&edits::without_values);
@@ -339,7 +339,7 @@ impl Search<'_> {
     /// Runs the candidate scenarios on all cores, and returns the first one that reproduces the failure within the event limit. The
     /// result also includes that candidate's index and event count.
     fn first(&mut self, changed: &[Draft]) -> Option<(usize, Draft, u64)> {
-        // A simpler scenario may have up to 5% more events.
+        // A simpler scenario is accepted even if its run has up to 5% more events than the best run so far.
         let twentieth = self.events / 20;
         let limit = if self.may_grow { self.events.saturating_add(twentieth) } else { self.events - twentieth };
         let (goal, test, witness, best) = (self.goal, self.test, &self.witness, &self.best);

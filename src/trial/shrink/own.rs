@@ -15,7 +15,7 @@ use crate::scenario::Scenario;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tested {
     /// An identifier for the kind of failure, or `None` if the test passed. The identifier must not contain names or numbers that
-    /// can change in a smaller run.
+    /// can change when the scenario is shrunk.
     pub kind: Option<String>,
     /// A one-sentence description of the failure.
     pub detail: String,
@@ -62,8 +62,8 @@ pub type Test<'a> = dyn Fn(&Scenario) -> Tested + Sync + 'a;
 /// Returns an error if the run passes the test or if the scenario cannot be expressed as text.
 pub fn shrink_by(scenario: &Scenario, seed: u64, events_max: u64, test: &Test<'_>) -> Result<Shrunk, ShrinkError> {
     let mut draft = Draft::of(scenario, seed).ok_or(ShrinkError::NotInText)?;
-    // Shrinking normally removes the services and the expected result from a scenario. Restore them, because a custom test depends
-    // on both.
+    // Shrinking normally removes the services and the expected result from a scenario. Restore the services and the expected
+    // result, because a custom test depends on both.
     let given: Table = scenario.text.parse().map_err(|_| ShrinkError::NotInText)?;
     draft.0.extend(given.into_iter().filter(|(key, _)| key == "services" || key == "expect"));
     let given = test(&draft.read().ok_or(ShrinkError::NotInText)?);
@@ -87,7 +87,7 @@ pub fn shrink_by(scenario: &Scenario, seed: u64, events_max: u64, test: &Test<'_
     let mut draft = search.best;
     let scenario = draft.read().expect("the smallest failing scenario has already been parsed and run");
     draft.0.insert("story".to_owned(), Value::String(test(&scenario).detail));
-    // The failure message may exceed the limits for a scenario description. In that case, keep the scenario without a description.
+    // If the failure message exceeds the limits for a scenario description, return the scenario without a description.
     let scenario = draft.read().unwrap_or(scenario);
     Ok(Shrunk { scenario, before: given.events, size })
 }

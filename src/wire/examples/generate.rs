@@ -13,7 +13,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-/// The APIs that Tribunal serves, plus those that must return some response before clients can continue.
+/// The APIs that Tribunal serves, plus the APIs for which clients need a response of some kind before they can continue.
 const SERVED: &[&str] = &[
     "Produce",
     "Fetch",
@@ -124,7 +124,7 @@ fn main() -> Outcome<()> {
         let response = messages.iter().find(|message| text(&message["name"]) == format!("{name}Response"));
         let response = response.ok_or("a request definition has no matching response definition")?;
         let (first, last) = range(&text(&request["validVersions"]));
-        // Clients can rely only on stable versions, so omit an unstable latest version.
+        // Clients can rely only on stable versions, so omit the latest version if it is marked as unstable.
         let last = if request["latestVersionUnstable"] == Value::Bool(true) { last - 1 } else { last };
         let flexible = flexible_from(request);
         let module = snake(name);

@@ -179,7 +179,8 @@ fn go_back_to_an_old_quorum_epoch(cluster: &mut Cluster) {
     cluster.push(k(3), fact(LeaderEpoch(6)));
 }
 
-/// A broker is fenced but stays in the ISR. The fenced broker epoch may belong to the broker's first or second incarnation.
+/// A broker is fenced but stays in the ISR. The broker epoch that the controller fences may come from the broker's first or second
+/// registration.
 fn fence_a_member_and_keep_it(cluster: &mut Cluster) {
     let (one, _) = others(cluster);
     let (broker, epoch) = (BrokerId(one), cluster.registration(one));

@@ -316,8 +316,8 @@ fn what_was_read_must_not_be_taken_back() {
     assert_eq!(cluster.violated(), ["committed-kept", "leader-completeness"]);
 }
 
-/// The truncation event is emitted before the log is truncated. After a crash between the two steps, only the records named in that
-/// event may survive truncation.
+/// The truncation event is emitted before the log is truncated. If the broker crashes in between, the records that the event
+/// reports as truncated may still be in the log. The log must not contain any other records at those offsets.
 #[test]
 fn a_reported_truncation_may_never_have_happened() {
     let mut cluster = weather();
@@ -412,8 +412,9 @@ fn the_sends_of_all_producers_to_the_busiest_partition_are_counted() {
     assert_eq!((counts.sends, counts.busiest_partition_sends), (5, 3));
 }
 
-/// The name of a check whose property Kafka does not guarantee. A slow consumer may miss a tombstone even in a valid history. If
-/// another anomaly makes a consumer miss records, this check fails only when those records are the latest for their keys.
+/// The name of a check that tests a property that Kafka does not guarantee. A slow consumer may miss a tombstone even in a valid
+/// history. If an anomaly makes a consumer miss records, this check fails only when a missed record is the latest record for its
+/// key.
 const TOO_LATE: &str = "reader-up-to-date";
 
 /// Filters `names` down to the checks that always pass on a valid history.

@@ -213,8 +213,8 @@ fn who_waits_for_a_disk_or_has_not_heard_of_its_replicas_owes_nothing() {
     assert!(restarted.violated().contains(&"retention-contract"));
 }
 
-/// Regression test for seed 0xa75 of chaos/compaction. The check forgot a fenced log's segments and assumed that the oldest segment
-/// started at the next write.
+/// Regression test for seed 0xa75 of chaos/compaction. The retention check used to discard its list of segments when a log was
+/// fenced. It then assumed that the log's oldest segment started at the next record written.
 #[test]
 fn a_log_that_was_fenced_begins_where_it_began() {
     let mut cluster = Cluster::new();

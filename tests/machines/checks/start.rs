@@ -8,8 +8,8 @@ fn value(key: u64, number: u64) -> Digest {
     Cluster::digest_of(key, number, false)
 }
 
-/// Builds the history from seed 0x2 of chaos/compaction. Broker b3 has an uncommitted record at offset 2. The leader's log now
-/// starts after that offset, so the leader's epoch cache has no entry that reveals the divergence.
+/// Builds the history from seed 0x2 of chaos/compaction. Broker b3 has an uncommitted record at offset 2. The leader's log start
+/// offset has moved past offset 2, so the leader's epoch cache has no entry that reveals the divergence.
 fn parted_at_two() -> Cluster {
     let mut cluster = Cluster::new();
     cluster.store(&[value(0, 1)]);

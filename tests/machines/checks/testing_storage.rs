@@ -85,7 +85,8 @@ impl Cluster {
         self.shelf.horizons.remove(&base);
     }
 
-    /// Makes a follower skip its next offset if the leader has no record there, and returns whether it skipped.
+    /// Advances a follower by one offset if the leader's log has a gap at the follower's log end offset. Returns whether there was
+    /// a gap.
     pub(super) fn copy_gap(&mut self, leader: u16, follower: u16, epoch: LeaderEpoch, digest: Digest) -> bool {
         let offset = self.end(follower);
         let is_gap = self.is_gap(leader, offset);

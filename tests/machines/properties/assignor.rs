@@ -52,7 +52,8 @@ fn spec(case: &Case) -> AssignmentSpec {
     AssignmentSpec { members, topics }
 }
 
-/// Asserts that each subscribed partition is assigned exactly once, to a subscriber, and in sorted order.
+/// Asserts that each subscribed partition is assigned to exactly one of its subscribers, and that each member's partitions are
+/// sorted.
 fn assert_valid(spec: &AssignmentSpec, plan: &[Vec<TopicPartition>]) {
     assert_eq!(plan.len(), spec.members.len());
     let mut given = BTreeSet::new();

@@ -202,7 +202,7 @@ proptest! {
     }
 
     /// A consumer is guaranteed to see a tombstone if it reads within `delete.retention.ms` after the cleaner first processes that
-    /// tombstone. Only superseded tombstones are removed earlier.
+    /// tombstone. The cleaner removes a tombstone sooner only if a newer record has the same key.
     #[test]
     fn a_tombstone_is_seen_for_its_time(ops in vec(op(), 1..60)) {
         let mut trial = Trial::new();

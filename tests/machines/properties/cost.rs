@@ -18,8 +18,8 @@ const BULK_RATE: u64 = 50_000;
 const FROM: Instant = Instant(30_000_000);
 const TO: Instant = Instant(40_000_000);
 
-/// The events that a segment roll causes. These events are not counted, because the number of rolls depends on how full the last
-/// segment was.
+/// The events that are emitted when a log rolls a new segment. These events are not counted, because the number of rolls depends on
+/// how full the last segment was.
 const ENDS_OF_SEGMENTS: [&str; 4] = ["SegmentRolled", "LogFlushed", "RecoveryPointsCheckpointed", "IndexProbed"];
 
 fn scenario(records: u64) -> Scenario {

@@ -394,7 +394,7 @@ fn an_observer_behind_the_log_start_begins_with_a_snapshot_in_pieces_also_after_
     assert_eq!(drained.snapshot, Some((Offset(3), vec![Bytes::from_static(b"two")])));
     assert_eq!(drained.records, Vec::new());
 
-    // The observer restarts from the snapshot on its disk, and reports that state once a leader confirms it.
+    // The observer restarts from the snapshot on its disk, and reports the snapshot's state once a leader has confirmed it.
     server.disk.lose_power_but(|_| 0);
     server.machine = machine();
     server.turn(Observer::start);

@@ -1,7 +1,7 @@
 //! Property tests for the producer under arbitrary broker responses and timing.
 //!
-//! * Every send completes exactly once, no later than `max.block.ms` plus `delivery.timeout.ms`.
-//! * A failed send was not appended, and an acknowledged send was appended.
+//! * Every send completes exactly once, within the sum of `max.block.ms` and `delivery.timeout.ms`.
+//! * If a send fails, its record is not in the log. If a send is acknowledged, its record is in the log.
 //! * With `max.in.flight.requests.per.connection=1`, records are never reordered within a partition.
 
 use std::collections::BTreeMap;
@@ -33,7 +33,8 @@ enum Deed {
     Send { size: usize, key: Option<u8> },
     /// Time passes.
     Wait { ms: u64 },
-    /// The oldest pending request gets a response. For a Produce request, the value selects the outcome.
+    /// The oldest pending request gets a response. For a Produce request, the `Answer` determines how the broker handles the
+    /// request.
     Answer(Answer),
     /// The connection to a broker is reset. Its pending requests may or may not have been processed.
     Reset { broker: u16, were_served: bool },
@@ -319,7 +320,7 @@ proptest! {
         let partitioner = if turns { Partitioner::RoundRobin } else { Partitioner::Default };
         let mut world = World::new(config(max_in_flight, acks, partitioner), seed);
         for deed in &deeds {
-            // A leader returns NOT_LEADER_OR_FOLLOWER after an append only with acks=all.
+            // Only an acks=all request can fail with NOT_LEADER_OR_FOLLOWER after the leader has appended its records.
             let is_impossible = !all && matches!(deed, Deed::Answer(Answer::AppendAndRefuse(ErrorCode::NotLeaderOrFollower)));
             if !is_impossible {
                 world.act(deed);

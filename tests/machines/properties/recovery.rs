@@ -30,7 +30,7 @@ enum Op {
     FlushClosed,
     Checkpoint,
     Crash,
-    /// The power fails, and these numbers determine which data is lost.
+    /// A power failure, with the random numbers that determine which unsynced data is lost.
     PowerFailure(Vec<u32>),
     /// The process is killed after this many disk operations of an append, and then the power fails.
     KilledThenPower(u32, Vec<u32>),

@@ -95,7 +95,8 @@ fn an_application_that_cannot_write_goes_on_without_having_processed() {
     assert_eq!(violated, ["processed-at-least-once", "healthy"], "its writes fail before any fault");
 }
 
-/// Runs a scenario in which writes to `alarms` are rejected while b3 is down. The application waits at most 400 ms for each output.
+/// Runs a scenario in which writes to `alarms` are rejected while b3 is down. The application waits at most 400 ms for each output
+/// record to be acknowledged.
 fn stages_that_cannot_write(commit: &str, rest: &str) -> Outcome {
     run(&format!(
         "[[topics]]\nname = \"alarms\"\nreplication-factor = 3\nconfig = {{ \"min.insync.replicas\" = 3 }}\n[[consumers]]\n\

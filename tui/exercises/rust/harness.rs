@@ -29,8 +29,8 @@ const GROWTH: usize = 1 << 20;
 struct Counting;
 
 static ALLOCATED: AtomicUsize = AtomicUsize::new(0);
-/// Whether the student's function is running. The memory limit applies only during that time, because reporting a failure also
-/// allocates.
+/// Whether the student's function is running. The memory limit applies only while the function runs, because the harness needs to
+/// allocate memory to report a failure.
 static IS_ASKED: AtomicBool = AtomicBool::new(false);
 
 // SAFETY: every call is forwarded to the system allocator unchanged.
@@ -143,7 +143,8 @@ fn main() {
     }
 }
 
-/// The tokens of an encoded input. A token is a number, a hex-encoded string with the prefix `x`, or `-` for `None`.
+/// The tokens that encode one test input for the student's function. A token is a number, a hex-encoded string with the prefix `x`,
+/// or `-` for `None`.
 struct Words(std::vec::IntoIter<String>);
 
 impl Words {

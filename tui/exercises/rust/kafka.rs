@@ -75,7 +75,7 @@ pub struct EpochEntry {
     pub start: Offset,
 }
 
-/// The log cleaner's view of a record.
+/// The information that the log cleaner has about a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SeenRecord<'a> {
     pub offset: Offset,

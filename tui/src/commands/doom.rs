@@ -13,7 +13,7 @@ use super::{ExitVerdict, output};
 const FUTURES: u64 = 20;
 /// The width of a bar in the chart when every rerun fails.
 const BAR: u64 = 40;
-/// The maximum number of events printed for the point of no return.
+/// The maximum number of events to print from the interval in which the failure became inevitable.
 const EVENTS: usize = 6;
 
 /// Prints the analysis for the check `name`, or for the first violated check if `name` is empty.

@@ -115,7 +115,7 @@ fn world_at(recorded: &RecordedRun, seed: u64, step: Step) -> World {
     let mut difference = None;
     while world.next_step() <= step {
         let Some(mut turn) = world.begin() else { break };
-        // The simulator may also emit its own events between two inputs to processes.
+        // The target step may be an event that the simulator itself emitted before it delivered the next input to a process.
         if world.next_step() > step {
             break;
         }

@@ -36,7 +36,7 @@ pub(crate) struct Explain {
 /// A gap between two events is printed only if it is at least this long. An event that follows such a gap was caused by a timeout.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 
-/// The maximum number of events printed without `--all`. A longer chain usually consists of heartbeats.
+/// The maximum number of events printed without `--all`. Longer causal chains usually consist of heartbeats.
 const EVENTS_MAX: usize = 16;
 
 impl Explain {

@@ -109,7 +109,7 @@ impl Open {
     }
 }
 
-/// Opens a page of the book in the browser. The commands on the page link to their runs.
+/// Opens a page of the book in the browser. Commands shown on the page are links that open the corresponding run.
 pub(super) fn book(page: &str) -> Result<ExitVerdict, Problem> {
     show(&Page::default(), &format!("{BOOK}{page}"), false, None)
 }

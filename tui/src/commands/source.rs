@@ -18,7 +18,7 @@ use tribunal_tui::stories::suggestion;
 use super::problem::Problem;
 use super::replay;
 
-/// A scenario and the command-line changes to it.
+/// A scenario and the command-line options that modify it.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct ScenarioOptions {
     /// A scenario file, or the name of a built-in scenario such as 06-lost-ack.
@@ -30,7 +30,7 @@ pub(crate) struct ScenarioOptions {
     pub(crate) changes: Changes,
 }
 
-/// The command-line changes to a scenario.
+/// The command-line options that modify a scenario.
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct Changes {
     /// Override a setting, such as `producer.p1.acks=all`, `topic.orders.min.insync.replicas=2` or `truncation=high-watermark`.
@@ -210,7 +210,7 @@ pub(crate) fn open_trace(path: &Path) -> Result<RecordedRun, Problem> {
     Ok(RecordedRun { scenario: scenario_of(&trace)?, trace, outcome: None })
 }
 
-/// Loads a scenario by name, from a file or from a trace. If the source is a trace, its seed is returned too.
+/// Loads a scenario by name, from a file or from a trace. If the scenario comes from a trace, also returns the trace's seed.
 pub(crate) fn find_with_seed(name: &str) -> Result<(Scenario, Option<u64>), Problem> {
     let path = Path::new(name);
     if is_trace(path) {

@@ -68,7 +68,7 @@ pub(crate) struct FrameOptions {
     pub(crate) follow: Option<String>,
 }
 
-/// A view, as the value of a command-line option.
+/// A view of the terminal UI that is selected on the command line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ViewChoice(ViewKind);
 
@@ -285,7 +285,7 @@ pub(crate) fn size(text: &str) -> Result<Size, String> {
     let Some((width, height)) = text.split_once('x').filter(|(width, height)| is_number(width) && is_number(height)) else {
         return Err(format!("invalid size `{text}`: expected WIDTHxHEIGHT between {least} and {most}, such as 80x24"));
     };
-    // Treat a number that overflows as too large.
+    // If the width or height overflows, use `u16::MAX` so that the size is rejected as too large.
     let side = |digits: &str| digits.parse().unwrap_or(u16::MAX);
     let size = Size { width: side(width), height: side(height) };
     if size.width < SIZE_MIN.0 || size.height < SIZE_MIN.1 {

@@ -196,7 +196,7 @@ pub(crate) fn batch(batch: &BatchDump, what: Option<&RecordFormat<'_>>) -> Strin
 pub(crate) enum RecordFormat<'n> {
     /// The controller's metadata records.
     Metadata,
-    /// Records with keys and values. The names are needed to print the partitions of a transaction.
+    /// Records with keys and values. The `Names` table is needed to print the partitions in a transaction by name.
     Records(Keys, &'n Names),
 }
 

@@ -25,7 +25,8 @@ pub(super) fn without_types(debug: &str) -> String {
     text
 }
 
-/// Removes a wrapper type, or the name of a struct inside an enum variant. Returns the replacement and the remaining text.
+/// Removes a wrapper type, or the name of a struct inside an enum variant. Returns the text that replaces `word`, and the input
+/// that is still to be processed.
 fn replace_word<'a>(word: &str, after: &'a str) -> (String, &'a str) {
     let Some(inner) = after.strip_prefix('(') else { return (word.to_owned(), after) };
     let end = closing(inner);

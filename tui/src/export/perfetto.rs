@@ -60,7 +60,7 @@ struct Slice {
     from: Instant,
     to: Instant,
     step: Step,
-    /// The step at which the request was sent, and whether the arrow starts at this slice.
+    /// The step at which the slice's request was sent, and whether the request's flow arrow starts (`true`) or ends at this slice.
     arrow: Option<(Step, bool)>,
 }
 

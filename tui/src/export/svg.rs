@@ -110,7 +110,7 @@ impl StyledText {
         self.letters.push_str(&symbol.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;"));
     }
 
-    /// Writes the span, followed by `gap` if a space separates it from the next span.
+    /// Writes this span of text as SVG, and appends `gap` if the span is followed by a space.
     fn write(&self, text: &mut String, gap: &str) {
         let gap = if self.blanks > 0 { gap } else { "" };
         let mut style = String::new();

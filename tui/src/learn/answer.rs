@@ -15,7 +15,8 @@ use super::shop;
 /// reparsed for each fault.
 const FAULTS_MAX: usize = 40;
 
-/// The maximum length of a `because` explanation, in characters. A teacher has to read one explanation per answer.
+/// The maximum length of a `because` explanation, in characters. The limit keeps explanations short, because a teacher has to read
+/// all of them.
 const REASON_MAX: usize = 500;
 
 /// The keys that specify when a fault starts and ends, as in a scenario's `[[faults]]` table.
@@ -32,7 +33,7 @@ pub struct StudentAnswer {
     pub settings: Vec<(String, String)>,
     /// The faults, in the format of `--fault`.
     pub faults: Vec<String>,
-    /// The number that the exercise asks for.
+    /// The number that the student gave in response to the exercise's question.
     pub said: Option<u64>,
     /// The student's explanation for the teacher, which is not graded.
     pub because: Option<String>,
@@ -147,8 +148,8 @@ impl StudentAnswer {
         let mut scenario = story.with_settings(&self.settings)?;
         for (fault, table) in self.faults.iter().zip(tables.iter()) {
             scenario = scenario.with_fault(fault).map_err(|mistake| {
-                // The error's span refers to the one-line form of the fault, so look for the same key or value in the student's
-                // table.
+                // The fault was reformatted as one line before parsing, so the error's span does not match the student's file. Find
+                // the same key or value in the student's TOML table.
                 let written = fault.get(mistake.span.0..mistake.span.1).unwrap_or_default();
                 let members = table.get_ref().as_table().map(entries).unwrap_or_default();
                 let is_meant = |entry: &&WrittenKey<'_>| {
@@ -313,7 +314,7 @@ fn check_fault(source: StudentText<'_>, exercise: &Exercise, kinds: &str, entry:
         let help = format!("use {kinds}, with a time such as `at = \"1.2s\"`");
         return Err(source.mistake(&entry.key_span, format!("this exercise does not allow `{}` faults", entry.key), help));
     }
-    // A `cut` separates two sides, so its target is always a list.
+    // A `cut` partitions the network into two sides, so its target is always a list.
     let is_crowd = |text: &str| CROWDS.iter().any(|role| text.trim().starts_with(role));
     let is_one = match entry.value {
         DeValue::String(target) => !is_crowd(target),

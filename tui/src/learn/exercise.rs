@@ -57,8 +57,9 @@ pub struct Exercise {
     salt: Option<String>,
     /// The name of the built-in scenario that the answer modifies.
     pub story: String,
-    /// Rows of named numbers. The student's salt selects one row, so that an answer copied from another student fails. Without a
-    /// salt, the first row is used. In the exercise file, the placeholder `@right@` is replaced with the number named `right`.
+    /// Rows of named numbers. The student's salt selects one row, so that an answer copied from another student fails. A student
+    /// who has no salt gets the first row of numbers. In the exercise file, the placeholder `@right@` is replaced with the number
+    /// named `right`.
     #[serde(default)]
     pub numbers: Vec<toml::Table>,
     /// The task description, which must be understandable without the chapter.
@@ -138,7 +139,7 @@ pub struct Goal {
     /// seed, the grader uses the scenario's seed and a few other seeds.
     #[serde(default)]
     pub seeds: u64,
-    /// Whether the goal's numbers are valid only for the scenario's own seed.
+    /// Whether the values that the goal expects apply only to the run with the scenario's own seed.
     #[serde(default, rename = "one-run")]
     pub is_of_one_run: bool,
     /// Settings that are applied in addition to the answer's settings, in the format of `--set`.
@@ -174,8 +175,8 @@ pub struct Goal {
     pub reads_wait_ms: Option<u64>,
     /// The maximum number of faults in the answer. A goal with this field has no other conditions and needs no run.
     pub faults_at_most: Option<usize>,
-    /// Requires the answer to be minimal. If every numeric setting is reduced by this amount, at least one other goal must fail. A
-    /// goal with this field has no other conditions.
+    /// Requires the answer to be minimal. Reducing all of the answer's numeric settings by this amount must make at least one other
+    /// goal fail. A goal with this field has no other conditions.
     pub smallest_by: Option<u64>,
     /// Conditions on the outcomes of the customer orders in the shop project, such as `lost = "= 0"` (see
     /// [`Orders`](super::shop::Orders)).
@@ -213,8 +214,8 @@ impl Exercise {
         plain.into_iter().chain(shop::pieces(SHOP.iter().map(built_in))).chain(rust).collect()
     }
 
-    /// Returns the earlier versions of this exercise, each with the last course version that used it. An answer from an earlier
-    /// course is graded against that version's goals.
+    /// Returns the earlier versions of this exercise, each with the last course version that used it. An answer written for an
+    /// earlier version of the course is graded against that version's goals.
     #[must_use]
     pub fn earlier(&self) -> Vec<(u32, Self)> {
         let asked = |(name, text, harness): &File| {

@@ -60,7 +60,7 @@ pub fn start(folder: &Path, exercise: &Exercise) -> io::Result<bool> {
         Ok(mut file) => file.write_all(text::starter(exercise).as_bytes()).map(|()| true),
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
             let file = folder.join(exercise.file());
-            // Leave an unreadable file unchanged. The grader reports the error later.
+            // Leave an unreadable file unchanged. The read error is reported when the answer is graded.
             let grown = exercise.shop.as_ref().and_then(|piece| shop::grown(&read(&file).ok()?, piece));
             grown.map_or(Ok(false), |text| files::replace(&file, &text).map(|()| true))
         }

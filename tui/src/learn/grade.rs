@@ -62,7 +62,7 @@ pub struct Miss {
     pub run: Option<RunSpec>,
     /// The check that the goal refers to.
     pub rule: Option<Claim>,
-    /// A description of what happened, which may be the check's detail message.
+    /// A description of the failure, such as the message of a violated check.
     pub found: String,
     /// Up to two steps that explain the failure.
     pub steps: Vec<GradedStep>,
@@ -94,8 +94,8 @@ pub struct RunSpec {
     pub at: Option<Step>,
     /// The complete scenario text, if the scenario is the student's `shop.toml` instead of a built-in scenario.
     pub scenario: Option<String>,
-    /// The recorded events of a run that depends on the student's code or shop file. If this is set, `story` is the name of the
-    /// trace file.
+    /// The recorded events of a run that depends on the student's code or shop file. If events were recorded, the `story` field
+    /// holds the name of the trace file.
     pub recorded: Option<GradedEvents>,
 }
 
@@ -123,8 +123,8 @@ impl Report {
         if self.is_passed() {
             return self.goals.iter().find_map(|goal| goal.reached_by.as_ref());
         }
-        // A mismatch with the built-in function is detected without a simulation run. In that case, use the next failure, which
-        // shows how the mismatch affects a cluster.
+        // Comparing the student's function with the built-in function produces no run to watch. If that comparison fails, use the
+        // next failed goal, whose run shows how the bug affects a cluster.
         self.misses().find_map(|(_, miss)| miss.run.as_ref())
     }
 
@@ -189,12 +189,12 @@ pub fn grade(exercise: &Exercise, answer: &StudentAnswer, first_seed: u64) -> Re
     Ok(Report { goals: exercise.goals.iter().map(judged).collect::<Result<_, ScenarioError>>()?, ..Report::default() })
 }
 
-/// Checks that the answer is minimal, meaning that lower setting values fail at least one other goal. The grader reruns the
-/// scenario with the lower values, so the exercise does not need to store the correct number.
+/// Checks that the answer is minimal, meaning that reducing its settings makes at least one other goal fail. The grader reruns the
+/// scenario with reduced settings, so the exercise does not need to store the minimal value.
 fn judge_smallest(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, by: u64, first_seed: u64) -> Judged {
     let lower = answer.lowered(by);
     let others = exercise.goals.iter().filter(|other| other.smallest_by.is_none());
-    // Treat lower values that Kafka would reject as a failed goal.
+    // If Kafka would reject the reduced settings, count the goal as failed.
     let mut reached =
         others.map(|other| judge_moments(exercise, other, &lower, first_seed).is_ok_and(|judged| judged.miss.is_none()));
     let miss = (lower != *answer && reached.all(|is_reached| is_reached)).then(|| {
@@ -315,8 +315,8 @@ pub(super) fn judge(
 }
 
 /// Prepares a failing run for the terminal UI. The run's events are recorded if no command can reproduce the run. No command can
-/// reproduce a run of the student's `shop.toml`. The same applies if `is_own` is set, which means that the run uses the student's
-/// function or a goal's additional TOML.
+/// reproduce a run that uses the student's `shop.toml`, the student's function or a goal's additional TOML. `is_own` is set if the
+/// run uses the student's function or additional TOML.
 pub(super) fn recorded(exercise: &Exercise, run: RunSpec, is_own: bool, outcome: &Outcome) -> RunSpec {
     let Some(trace) = outcome.trace.as_ref().filter(|_| is_own || run.scenario.is_some()) else { return run };
     let story = format!("{}.trace", exercise.id);

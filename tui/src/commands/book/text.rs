@@ -64,7 +64,7 @@ struct Text {
 struct WrappedParagraph {
     /// The prefix of the first line, such as `- `.
     first: String,
-    /// The prefix of each following line.
+    /// The prefix of every line after the first.
     others: String,
     words: String,
 }

@@ -125,7 +125,7 @@ impl Explore {
                 output::line(&format!("\ninterrupted after {} of {}", batch.seeds, counted(plan.count(), "seed")))?;
             }
         }
-        // Report a write error only now, so that the results are printed even if the disk is full.
+        // Report a failure to save the results only after printing them, so that a full disk does not suppress the output.
         saved?;
         if let Some(folder) = &self.shrink {
             let mut numbers: BTreeMap<&str, u32> = BTreeMap::new();

@@ -15,7 +15,7 @@ const NAMES_MAX: usize = 12;
 pub(crate) struct Repeat {
     /// The scenario's name or path, as given on the command line.
     pub(crate) scenario: String,
-    /// The arguments that follow the seed.
+    /// The command-line arguments that come after the seed in the command that reproduces a run.
     pub(crate) arguments: String,
 }
 

@@ -42,7 +42,7 @@ impl Head {
 
     /// Returns whether two files belong to the same search. The scenario paths and descriptions in the two files may differ.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
-        // Earlier releases stored the former name of `--randomness`.
+        // Results files from earlier releases contain `--luck`, the former name of `--randomness`.
         let arguments = |head: &Self| head.arguments.replace(" --luck ", " --randomness ");
         let read = |head: &Self| Scenario::read(&head.text, &head.explore).ok();
         let is_same_scenario = || read(self).zip(read(other)).is_some_and(|(one, other)| one.behaves_like(&other));

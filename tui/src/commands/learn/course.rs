@@ -48,7 +48,8 @@ impl StudentCourse {
     }
 
     /// Returns the default exercise for commands that do not name one. The default is the exercise that the student selected. If
-    /// that exercise is complete, the default is the next incomplete exercise. The search wraps around at the end of the list.
+    /// that exercise is complete, the default is the next incomplete exercise. After the last exercise, the search continues from
+    /// the first.
     pub(super) fn upcoming(&self) -> Option<&Exercise> {
         let chosen = self.exercises.iter().position(|exercise| self.progress.chosen() == Some(exercise.id)).unwrap_or(0);
         let from_chosen = self.exercises.iter().cycle().skip(chosen).take(self.exercises.len());
@@ -179,8 +180,8 @@ impl StudentCourse {
 
     /// Returns a passing report if the answer passed an earlier release's version of this exercise.
     fn passed_earlier(&self, exercise: &Exercise, file: &Path, text: &str) -> Option<Report> {
-        // Only the exact text that passed is eligible, because a changed file is an answer to the current exercise. The first
-        // releases did not store a hash of the text.
+        // An earlier pass counts only if the answer file is unchanged, because an edited file is graded against the current version
+        // of the exercise. Progress files from the first releases contain no hash of the answer.
         let known = self.progress.answer(exercise.id);
         let is_same = known.map_or_else(|| self.progress.is_passed(exercise.id), |known| known == mark(text));
         let earlier = if is_same { exercise.earlier() } else { Vec::new() };
@@ -243,7 +244,7 @@ impl StudentCourse {
         Ok(())
     }
 
-    /// Records that an answer failed. The progress changes only if the answer had passed before.
+    /// Records that an answer failed. The student's saved progress changes only if the exercise was previously marked as passed.
     fn miss(&mut self, exercise: &Exercise) -> Result<(), Problem> {
         if self.progress.miss(exercise.id, &today()) { self.save() } else { Ok(()) }
     }

@@ -92,7 +92,7 @@ impl KnownResults {
         let seed = (exercise.may.seed || exercise.rust.is_some()).then_some(first_seed);
         let key = format!("{} {seed:?} {answer:?} {:?}", exercise.id, exercise.goals);
         let result = Arc::clone(self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default());
-        // Other threads with the same answer wait here instead of grading it again.
+        // If another thread is already grading an identical answer, wait for its result.
         *result
             .get_or_init(|| graded(exercise, file, text, first_seed).map(|report| report.is_passed()).map_err(|_| UnreadableAnswer))
     }

@@ -9,7 +9,7 @@ use crate::commands::pair::file_of;
 
 /// The commands whose arguments are all processes.
 const OF_PROCESSES: [&str; 6] = ["crash", "power-off", "restart", "stop", "pause", "resume"];
-/// The commands that take the two sides of a network link.
+/// The shell commands whose arguments are the two ends of a network link.
 const OF_LINKS: [&str; 4] = ["cut", "loss", "delay", "heal"];
 /// The commands whose first argument is a process.
 const OF_CLOCKS: [&str; 2] = ["skew", "drift"];

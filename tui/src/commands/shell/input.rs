@@ -8,8 +8,8 @@ use tribunal_tui::prompt::PromptSession;
 use super::super::problem::Problem;
 use super::edit::{Edited, LineEditor};
 
-/// The maximum length of a line, in bytes. The limit equals the maximum size of a scenario, because a session with a longer record
-/// could not be saved.
+/// The maximum length of a line, in bytes. The limit equals the maximum size of a scenario file, because a session could not be
+/// saved if it produced a larger record.
 pub(super) const LINE_MAX: u64 = 16 << 20;
 /// The maximum number of bytes to skip in an overlong line. Beyond this limit, the input is treated as binary data, such as a disk
 /// image.

@@ -106,7 +106,8 @@ impl LastValues {
         Ok(Self { topic: topic.to_owned(), file: PathBuf::from(file) })
     }
 
-    /// Returns whether the values are read from standard input. If they are not, the application inherits standard input.
+    /// Returns whether the expected values are read from standard input. If they come from a file, the application inherits
+    /// standard input.
     pub(super) fn is_standard_input(&self) -> bool {
         self.file == Path::new("-")
     }

@@ -163,7 +163,7 @@ const FAREWELL: (Duration, u32) = (Duration::from_millis(50), 20);
 struct Round {
     seed: u64,
     is_last: bool,
-    /// Whether this run may be saved, which is the case if no earlier run failed.
+    /// Whether this run may be saved. A run may be saved only if no earlier run failed.
     may_record: bool,
 }
 
@@ -431,7 +431,7 @@ fn head_start<'s>(scenarios: impl Iterator<Item = &'s Scenario>, seed: u64) -> D
     part_of(Duration(times.min().unwrap_or_default().0 / 2), seed)
 }
 
-/// Returns a fraction of `longest` that depends on the seed. The result is zero for the first seed.
+/// Returns a duration between zero and `longest`, derived from the seed. The duration is zero for the first seed.
 fn part_of(longest: Duration, seed: u64) -> Duration {
     // Multiplying by the golden ratio spreads even a few consecutive seeds evenly over the range.
     Duration(longest.0 * (seed.wrapping_sub(1).wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 54) / 1_024)

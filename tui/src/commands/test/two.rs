@@ -31,7 +31,7 @@ pub(super) struct TwoTests {
     across: Vec<(usize, Each)>,
 }
 
-/// The part of the test that concerns one cluster.
+/// The options and scenario for one of the two clusters in a test.
 struct Part {
     test: Test,
     scenario: Scenario,
