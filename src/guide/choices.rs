@@ -45,16 +45,17 @@ pub(super) fn choices(
     }
 }
 
-/// Returns the candidate processes as answer options, plus the option "none". If there are too many candidates, the values `right`
-/// and `then` are always included, and the first candidates fill the remaining slots.
+/// Returns the candidate processes as answer options, plus the option "none". If there are too many candidates, the options always
+/// include the correct answer (`right`) and the value when the question is asked (`then`), and the first candidates fill the
+/// remaining slots.
 fn processes(candidates: Vec<ProcessId>, right: GaugeValue, then: GaugeValue) -> Vec<GaugeValue> {
     let mut chosen = vec![right, then, GaugeValue::Nothing];
     chosen.extend(candidates.into_iter().map(GaugeValue::Process));
     first(chosen, PROCESSES + 1)
 }
 
-/// Returns sets of brokers to offer as answer options. The order of preference is `right`, `then`, the set of all brokers, and the
-/// sets that omit one broker.
+/// Returns sets of brokers to offer as answer options. The correct answer (`right`) is chosen first, followed by the value when the
+/// question is asked (`then`), the set of all brokers, and the sets that omit one broker.
 fn sets(brokers: &[BrokerId], right: GaugeValue, then: GaugeValue) -> Vec<GaugeValue> {
     let all: BrokerSet = brokers.iter().copied().collect();
     let without = brokers.iter().rev().map(|broker| GaugeValue::Brokers(all.without(*broker)));
@@ -68,7 +69,7 @@ fn sets(brokers: &[BrokerId], right: GaugeValue, then: GaugeValue) -> Vec<GaugeV
     chosen
 }
 
-/// Returns numbers close to the correct answer. The larger the answer is, the further apart the numbers are.
+/// Returns numbers close to the correct answer. The spacing between the options grows with the size of the correct answer.
 fn numbers(right: GaugeValue, then: GaugeValue, other: Option<u64>) -> Vec<GaugeValue> {
     let mut chosen = vec![right, then];
     chosen.extend(other.map(GaugeValue::Number));

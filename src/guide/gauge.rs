@@ -35,7 +35,7 @@ pub(super) struct Gauge<'a> {
     /// The running total, if the question asks for a count of events.
     count: u64,
     value: GaugeValue,
-    /// The value at the time the question is asked.
+    /// The tracked value at the time the question is asked.
     value_then: GaugeValue,
     /// The step at which the value last changed before the question was asked.
     set_before: Option<Step>,
@@ -134,7 +134,8 @@ impl<'a> Gauge<'a> {
     }
 
     /// Returns a plausible wrong answer. If the question asks how many records were consumed, the wrong answer is the number of
-    /// records available. If the question asks for an offset, the wrong answer is a related offset on the leader.
+    /// records available. If the question asks for an offset, the wrong answer is another of the leader's offsets that is easily
+    /// confused with it.
     fn mistaken_for(&self, view: &View, acknowledged: u64) -> Option<u64> {
         let readable = |readers: &Readers| {
             let is_read =
@@ -155,8 +156,8 @@ impl<'a> Gauge<'a> {
         Some(offset.0)
     }
 
-    /// Returns whether an event explains why the tracked value did not change. Examples are an unacknowledged send, a change in a
-    /// consumer's position and a log truncation.
+    /// Returns whether an event explains why the tracked value did not change. Such events include an unacknowledged send, a change
+    /// in a consumer's position and a log truncation.
     fn is_explained_by(&self, event: &Event, view: &View) -> bool {
         let fact = match (&event.fact, &self.spec.measure) {
             (Fact::Client(fact), _) => fact,

@@ -77,8 +77,8 @@ pub struct Answer {
     pub statement: String,
     /// A sentence that introduces the steps in `because`, or explains why there are none.
     pub reason: String,
-    /// The most recent steps at which the value in question changed. If the value did not change after the question was
-    /// asked, the list holds the step that set the value or a step that explains why it stayed the same.
+    /// The most recent steps that changed the value that the question asks about. If the value did not change after the question
+    /// was asked, the list holds the step that set the value or a step that explains why it stayed the same.
     pub because: Vec<Step>,
 }
 

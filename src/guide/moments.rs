@@ -8,8 +8,8 @@ use crate::scenario::{ActionCounter, MomentSpec, RecordCounter, Trigger, When};
 
 /// Returns the simulation step of each guide stop, or `None` for a stop whose triggering event does not occur in the run.
 ///
-/// A stop that is scheduled for a specific time maps to the last event at or before that time. As a result, a network partition
-/// that starts at the same time is already visible at the stop.
+/// A stop that is scheduled for a specific time maps to the last event at or before that time. If a network partition starts at
+/// exactly that time, the learner therefore already sees it when the guide pauses.
 pub(super) fn steps(guide: &[MomentSpec], events: &[Event]) -> Vec<Option<Step>> {
     let mut steps: Vec<Option<Step>> = vec![None; guide.len()];
     let mut waiting: Vec<(usize, &Trigger)> = Vec::new();

@@ -63,7 +63,7 @@ enum EntryType {
 struct Entry {
     line: u64,
     time: u64,
-    /// The process number. `Some(None)` means a process that is not a client, such as the nemesis.
+    /// The process number. The value is `Some(None)` if the process is not a client, such as Jepsen's nemesis.
     process: Option<Option<i64>>,
     entry_type: Option<EntryType>,
     function: Option<Function>,

@@ -44,7 +44,7 @@ fn reason_of(events: &[Event], event: &Event) -> Option<Step> {
             let process = ProcessId::Broker(*broker);
             let of_broker = |other: &&Event| match &other.fact {
                 Fact::Fault(FaultFact::LinkCut { from, .. }) => *from == process,
-                // Only a certificate error between the broker and the controller is relevant.
+                // A certificate error blocks heartbeats only if it affects the connection between the broker and the controller.
                 Fact::Network(NetworkFact::CertificateRefused { peer, .. }) => {
                     let ends = [other.process, *peer];
                     ends.contains(&process) && ends.contains(&event.process)

@@ -106,7 +106,7 @@ fn requests(events: &[Event], view: &View) -> Vec<Reading> {
     for request in ["Produce", "FetchConsumer"] {
         let mut times = times.remove(request).unwrap_or_default();
         times.sort_unstable();
-        // Measure over the whole window unless the event limit was reached.
+        // Compute the rate over the whole time window, unless the scan stopped early after `WINDOW_EVENTS` events.
         let span = if past.len() < WINDOW_EVENTS { WINDOW } else { covered };
         let rate = (times.len() as u64).saturating_mul(Duration::from_secs(1).0) / span.0;
         readings.push(Reading { name: format!("RequestsPerSec {request}"), value: Value::Count(rate) });

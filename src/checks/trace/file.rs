@@ -137,8 +137,8 @@ impl Trace {
         file.finish()
     }
 
-    /// Decodes the body, which lies between the header and the checksum. An error contains the index of the first invalid event and
-    /// the reason.
+    /// Decodes the body, which lies between the header and the checksum. On failure, returns the index of the first invalid event
+    /// and the reason why that event is invalid.
     fn from_body(mut body: &[u8], written_by: String) -> Result<Self, (usize, StorageError)> {
         let head = |fault: StorageError| (0, fault);
         let table: Vec<(String, u32)> = Vec::take(&mut body).map_err(head)?;
@@ -151,7 +151,8 @@ impl Trace {
             let before = body;
             let event = Event::take(&mut body).map_err(|fault| (at, fault))?;
             let used = before.len() - body.len();
-            // The hash must not depend on the build that recorded the run, so exclude the source location index after the event.
+            // The hash must not depend on the build that recorded the run, so do not hash the source location index that follows
+            // each event.
             hasher.update(before.get(..used).unwrap_or_default());
             if u64::from(event.step.0) != index {
                 let why = format!("the event is labeled as step {}", event.step.0);

@@ -1,8 +1,9 @@
 //! Keeps the output of a run short by collapsing some key events into summary lines.
 //!
-//! Setup events are always collapsed, as is routine activity on internal topics. The remaining events are shown if they fit.
-//! Otherwise, routine events are collapsed first, followed by more important events. For each kind of routine event, the first
-//! occurrences stay visible. For other kinds, the first and last occurrences stay visible and the middle is collapsed.
+//! Setup events are always collapsed, as is routine activity on internal topics. All other key events are shown if they fit within
+//! the line limit. If there are too many events, routine events are collapsed first, followed by more important events. For each
+//! kind of routine event, the first occurrences stay visible. For each kind of non-routine event, the first and last occurrences
+//! stay visible, and those in between are collapsed.
 //!
 //! Invariant: every key event belongs to exactly one [`Part`], and the parts are in chronological order.
 
@@ -40,7 +41,8 @@ pub struct Folded {
     pub text: String,
 }
 
-/// Returns the step of the first send or the first fault, whichever is earlier. Everything before that step is setup.
+/// Returns the step of the first send or the first fault, whichever is earlier. All earlier events belong to the setup of the
+/// cluster.
 #[must_use]
 pub fn opening(events: &[Event]) -> Option<Step> {
     let opens = |event: &&Event| {
@@ -49,21 +51,21 @@ pub fn opening(events: &[Event]) -> Option<Step> {
     events.iter().find(opens).map(|event| event.step)
 }
 
-/// Returns the last key event before the step that [`opening`] returns.
+/// Returns the last key event before the first send or fault (see [`opening`]).
 #[must_use]
 pub fn before_opening(events: &[Event]) -> Option<Step> {
     find::previous(events, opening(events)?, Event::is_beat)
 }
 
-/// Divides a run's key events into parts, aiming for no more than `lines` parts. The steps in `violations` are always shown, even
-/// if they are not key events.
+/// Divides a run's key events into individual events and summaries, and tries to fit them into `lines` lines. The steps in
+/// `violations` are always shown, even if they are not key events.
 #[must_use]
 pub fn fold(events: &[Event], names: &Names, violations: &[Step], lines: usize) -> Vec<Part> {
     divide(&classify(events, names, violations, opening(events)), events, names, lines)
 }
 
-/// Like [`fold`], but covers only the key events from the step after `after` up to the step `until`. The summaries reveal nothing
-/// about later events.
+/// Like [`fold`], but covers only the key events between the steps `after` (exclusive) and `until`. The summary lines do not
+/// include any events after `until`.
 #[must_use]
 pub fn fold_between(
     events: &[Event],
@@ -179,8 +181,8 @@ struct Beat {
     step: Step,
     subject: FoldSubject,
     importance: Importance,
-    /// The event's distance from the first or last event of its kind, whichever is nearer. The distance is measured in events of
-    /// that kind. For routine events, only earlier events count. As a result, the output shows just one example of a record's path
+    /// The number of events of the same kind that occur before or after this event, whichever is smaller. For a routine event, this
+    /// field counts only the earlier events of the same kind. As a result, the output shows just one example of a record's path
     /// from producer to consumer.
     from_end: usize,
 }
@@ -289,7 +291,7 @@ fn subject(fact: &Fact) -> FoldSubject {
         Fact::Group(fact) => match fact {
             GroupFact::CommitRefused { .. } | GroupFact::MemberFenced { .. } => FoldSubject::Refusal,
             GroupFact::OffsetCommitted { .. } => FoldSubject::Commit,
-            // Show one line for each rebalance, at its completion.
+            // Show one line per rebalance, when the group becomes stable.
             GroupFact::GroupStateChanged { state: GroupState::Stable, .. } => FoldSubject::Stable,
             _ => FoldSubject::Rebalance,
         },

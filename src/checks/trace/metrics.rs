@@ -9,7 +9,8 @@
 //! `RequestChannel.Metrics`, `FetchMetricsManager`.
 //!
 //! Kafka differs: `UnderMinIsrPartitionCount` uses the topic's `min.insync.replicas` override. If the topic has no override, the
-//! metric uses the value in effect at the leader's most recent `acks=all` response. Before the first such response, the value is 1.
+//! metric uses the value in effect at the leader's most recent `acks=all` response. Until the leader has sent an `acks=all`
+//! response, the metric assumes that `min.insync.replicas` is 1.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};

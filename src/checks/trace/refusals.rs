@@ -33,7 +33,7 @@ pub(super) fn behind(events: &[Event], event: &Event) -> Option<Step> {
                 None => !*is_created && acl.allows && is_about,
             }
         }),
-        // If a fault fired at the same instant, that fault caused the operator's command.
+        // If a fault fired at the same instant as the operator's command, treat the fault as the cause of the command.
         Fact::Network(NetworkFact::MessageSent { message, .. }) if is_order(message.api) && event.trail.cause.some().is_none() => {
             earlier.take_while(|other| other.at == event.at).find(|other| matches!(other.fact, Fact::Fault(FaultFact::FaultStruck { .. })))
         }

@@ -135,8 +135,8 @@ impl TraceStream {
     }
 }
 
-/// Builds the first and last events for the trace of an unfinished run. The first event is rebuilt from `run`, because the original
-/// event in `first` may list fewer processes. `count` is the number of events so far.
+/// Builds the first and last events for the trace of an unfinished run. The `RunStarted` event is rebuilt from `run`, because the
+/// original event (`first`) does not list processes that joined later. `count` is the number of events so far.
 #[must_use]
 pub fn ends(first: &Event, count: u64, last: Instant, run: RunFacts) -> (Event, Event) {
     let started = Event { fact: Fact::World(WorldFact::RunStarted { run: Arc::new(run) }), ..first.clone() };

@@ -39,7 +39,7 @@ pub(super) fn behind(events: &[Event], event: &Event) -> Option<Step> {
     }
 }
 
-/// Returns `None` if the event is not a failed call. Otherwise, returns the call's partition, if it has one.
+/// Returns `None` if the event is not a failed call. For a failed call, returns the partition that the call was for, if any.
 fn failed(fact: &ClientFact) -> Option<Option<TopicPartition>> {
     match fact {
         ClientFact::SendUnknown { partition, .. } | ClientFact::SendFailed { partition, .. } => Some(Some(*partition)),

@@ -174,7 +174,7 @@ fn judge_reads(values: &Values<'_>, findings: &mut Findings<'_>) {
 
 /// Checks for lost and unseen records.
 fn judge_losses(values: &Values<'_>, findings: &mut Findings<'_>) {
-    // For each partition, find the furthest position in the version order that an `:ok` operation has read.
+    // For each partition, find the last position in Jepsen's version order that any `:ok` operation has read.
     let mut bounds: Vec<Option<usize>> = vec![None; values.history.keys.len()];
     for value in values.all().filter(|value| values.is_read(*value)) {
         if let (Some((first, _)), Some(bound)) = (values.bounds(value), bounds.get_mut(values.key(value).0 as usize)) {

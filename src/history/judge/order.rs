@@ -34,7 +34,7 @@ pub(super) fn judge(values: &Values<'_>, findings: &mut Findings<'_>) {
     for (number, operation) in values.history.operations.iter().enumerate() {
         if matches!(operation.function, Function::Assign | Function::Subscribe) {
             if operation.outcome != OperationOutcome::Fail {
-                // Jepsen's checker also forgets a process's last sent records whenever its assignment changes.
+                // When a process's assignment changes, Jepsen's checker also stops tracking the last records that the process sent.
                 forget_others(&mut read, operation);
                 forget_others(&mut sent, operation);
             }

@@ -24,7 +24,7 @@ pub(super) struct Values<'h> {
     committed: Vec<bool>,
     /// Every value observed at every offset, sorted by partition, offset and value.
     pub(super) log: Vec<Stored>,
-    /// One value per observed offset, sorted by partition and offset. An *index* is a position in this list.
+    /// One value per observed offset, sorted by partition and offset. In this module, an *index* means a position in `slots`.
     pub(super) slots: Vec<Stored>,
     /// For each entry in `slots`, the number of earlier entries whose records were removed by retention, compaction or deletion.
     removed_before: Vec<u32>,

@@ -22,7 +22,7 @@ pub(super) struct Values {
     /// The number of the record that is known or assumed to be at each offset.
     placed: BTreeMap<(TopicPartition, Offset, Digest), usize>,
     is_placed: Vec<bool>,
-    /// The next record number to use for a record that was read but never sent.
+    /// The number to assign to the next record that a consumer reads but no producer sent.
     foreign: usize,
 }
 

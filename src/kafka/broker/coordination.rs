@@ -41,7 +41,8 @@ impl Broker {
             return Err(unnamed);
         }
         let Some((topic, partitions)) = internal_topic(name, &self.core.image) else {
-            // The first request triggers the creation of the topic. The client retries until the topic's partitions have leaders.
+            // The first FindCoordinator request triggers the creation of the internal topic. The client retries until the topic's
+            // partitions have leaders.
             self.create_topics_on_demand([name].into_iter(), cx);
             return Err(ErrorCode::CoordinatorNotAvailable);
         };

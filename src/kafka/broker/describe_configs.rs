@@ -79,7 +79,8 @@ impl Broker {
 }
 
 /// Returns the highest-priority source that sets the configuration key. If no dynamic source sets the key, the value is compared
-/// with the defaults of the `kafka` and `fast` profiles. A value that matches neither default is reported as static.
+/// with the defaults of the `kafka` and `fast` profiles. A value that differs from both defaults is reported as coming from the
+/// static broker configuration.
 fn source_of(value: &str, key: &Key, names: impl Iterator<Item = &'static str>, dynamic: &Dynamic<'_>) -> ConfigSource {
     let set = names.filter_map(|name| dynamic.get(name)).map(|(_, source)| *source).min();
     let is_default = value == key.kafka || value == key.fast;

@@ -44,7 +44,8 @@ impl NewPartitions {
         self.since.map(|(at, _)| at)
     }
 
-    /// Defers the creation of a log if the limit for this step has been reached. Returns whether the partition has to wait.
+    /// Defers the creation of a partition's log if the broker has already created the maximum number of logs in this step. Returns
+    /// whether the creation was deferred.
     fn put_off(&mut self, partition: TopicPartition, cx: &Context<'_>) -> bool {
         if self.waiting.is_empty() && self.created < LOGS_AT_ONCE {
             self.created += 1;

@@ -143,7 +143,7 @@ impl Broker {
     ///
     /// `handleWriteTxnMarkersRequest` counts the completed markers and responds when a written marker brings the count to the
     /// total. If the broker hosts none of a marker's partitions, Kafka skips the marker but still counts it as completed. However,
-    /// skipping a marker triggers the response only if every marker in the request was skipped.
+    /// Kafka does not send the response when it skips a marker, unless it has skipped every marker in the request.
     fn is_answer_forgotten(&self, markers: &[TransactionMarker]) -> bool {
         let is_here = |partition: &TopicPartition| self.core.partitions.get(*partition).is_some();
         let is_skipped = |marker: &TransactionMarker| !marker.partitions.iter().any(is_here);

@@ -57,8 +57,8 @@ struct WaitingRequest {
 
 /// Returns the transaction protocol to use for a request.
 ///
-/// A client that adds partitions to its transactions by itself gets the behavior from before KIP-890 part 2. Otherwise a delayed
-/// batch could open a transaction that the client does not know about (`TransactionSupportedOperation`).
+/// If a client explicitly adds partitions to its transactions, the broker uses the protocol that predates KIP-890 part 2. Otherwise
+/// a delayed batch could open a transaction that the client does not know about (`TransactionSupportedOperation`).
 fn rules_of(request: &Request, rules: TransactionRules) -> TransactionRules {
     let adds_own_partitions = match request {
         Request::Produce(produce) => produce.adds_own_partitions,

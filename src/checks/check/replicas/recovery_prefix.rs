@@ -9,7 +9,7 @@
 //!   records on disk than were reported. If nothing was appended since the last truncation, the truncated records may reappear.
 //! * A deletion is reported before it is durable, so a deleted log may reappear until a new log is created.
 //! * A partially failed write is not reported, but some of its data may be on disk.
-//! * After a sync that falsely reported success, only later syncs count.
+//! * After a sync falsely reports success, only data covered by a later sync is considered durable.
 //! * A violation is withdrawn if the disk reports a faulty read at the same instant.
 //! * An empty log may be recovered as an empty log at a different offset. A crash between deleting the last segment and creating
 //!   the next segment leaves no file that records the start offset. The log then starts at the last checkpoint, as in Kafka's

@@ -14,7 +14,8 @@ use tribunal_model::ids::{Offset, ProcessId, Step};
 use tribunal_model::security::{Access, Acl, Acls, Identity, Operation, ResourceKind, Rights};
 use tribunal_model::sorted::SortedMap;
 
-/// The maximum number of tracked requests. A request is processed long before this many newer requests can arrive.
+/// The maximum number of tracked requests. The limit is high enough that every request is processed long before its entry is
+/// evicted.
 const REQUESTS_MAX: usize = 20_000;
 
 /// A client's identity and the broker's ACLs at the time that a request arrived.
@@ -70,7 +71,7 @@ impl RequestRights {
             Fact::Raft(RaftFact::MetadataApplied { end }) => self.apply(event.process, *end),
             Fact::Network(NetworkFact::ClientAuthenticated { connection, identity, access, .. }) => {
                 let known = self.clients.insert(*connection, (Arc::clone(identity), *access));
-                // The credentials arrived together with a request.
+                // The client's credentials arrived together with a request, so start tracking that request.
                 if known.is_none() {
                     self.arrive(event.trail.origin, event.process, *connection);
                 }

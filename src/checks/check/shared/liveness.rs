@@ -89,7 +89,7 @@ impl Liveness {
         if end > self.metadata_end {
             self.metadata_end = end;
             self.commits.push_back((at, end));
-            // Keep only the newest of the commits that every broker should have applied by now.
+            // Among the metadata commits that every broker should have applied by now, keep only the newest.
             while self.commits.get(1).is_some_and(|(next, _)| next.plus(FOLLOWING) <= at) {
                 self.commits.pop_front();
             }
@@ -131,7 +131,7 @@ impl Liveness {
 
     /// Notes that a process emitted an event. Returns whether the event ends a disk stall.
     pub(in crate::check) fn wake(&mut self, process: ProcessId, now: Instant) -> bool {
-        // Other events at the same instant come from the `step` call in which the stall began.
+        // An event at the instant when the stall began comes from the same `step` call, so it does not end the stall.
         let is_awake = self.stalled.get(&process).is_some_and(|at| *at < now);
         is_awake && self.stalled.remove(&process).is_some()
     }

@@ -1,9 +1,9 @@
 //! Decides when the cluster should have converged, which is `heal-time` after the last disruption.
 //!
-//! The controller also makes changes on its own. For example, it moves leadership back to the preferred replicas every
-//! `leader.imbalance.check.interval.seconds`. An evaluation that falls within one second of such a change is repeated one second
-//! later, at most three times. If the change moved a group coordinator, groups get another `heal-time`, because their members may
-//! still be waiting on dead connections.
+//! The controller can also change the cluster on its own initiative. For example, it moves leadership back to the preferred
+//! replicas every `leader.imbalance.check.interval.seconds`. If the convergence check is due within one second of a change by the
+//! controller, the check is repeated one second later, at most three times. If a group coordinator moved, consumer groups have an
+//! additional `heal-time` to converge, because their members may still be waiting on dead connections.
 
 use super::unsettled::{first_unsettled, first_unsettled_group};
 use crate::check::group::ObservedGroups;
@@ -25,16 +25,17 @@ pub(in crate::check) type Unsettled = (ViolationKind, Option<Place>, String);
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct QuietTime {
     heal_time: Duration,
-    /// The time at which convergence is evaluated next. The value is `None` between an evaluation and the next disruption.
+    /// The time at which convergence is evaluated next. After convergence has been evaluated, this field is `None` until the next
+    /// disruption.
     due: Option<Instant>,
-    /// The number of times that the evaluation was postponed because of a recent change.
+    /// The number of times that the convergence check was postponed because the cluster had just changed.
     put_off: u32,
-    /// Whether groups must keep their assignments.
+    /// Whether consumer group assignments are currently required to stay unchanged.
     rest: Rest,
     /// The last time that a broker became a group coordinator.
     coordinator_since: Instant,
     cuts: u32,
-    /// Whether the cluster has failed to converge. Only the first failure is reported, and no further evaluations run.
+    /// Whether the cluster has failed to converge. After the first failure is reported, convergence is not evaluated again.
     has_failed: bool,
 }
 
@@ -95,16 +96,17 @@ impl QuietTime {
         self.due.is_some_and(|due| due <= at)
     }
 
-    /// Evaluates convergence at the end of a quiet period, before the next event is applied. Returns `None` if the evaluation is
-    /// postponed or progress is not guaranteed.
+    /// Evaluates convergence at the end of a quiet period, before the next event is applied. Returns `None` if the convergence
+    /// check is postponed or progress is not guaranteed.
     pub(in crate::check) fn examine(&mut self, state: &SharedState, now: Instant) -> Option<Examined> {
         self.due = None;
-        // Progress is not guaranteed while a link is down or a broker is paused. A new quiet period starts when that fault ends.
+        // Progress is not guaranteed while a link is down or a broker is paused. A new quiet period starts when the link is
+        // restored or the broker resumes.
         if self.cuts > 0 || state.live.has_paused_process() || self.has_failed {
             return None;
         }
-        // A metadata record was just committed and has not reached all brokers. After a short wait, each broker has either applied
-        // the record or counts as lagging.
+        // A metadata record was just committed and has not reached all brokers. Wait briefly, and then treat any broker that still
+        // has not applied the record as lagging.
         if state.live.is_any_behind() && state.live.behind(now).is_none() {
             self.due = Some(now.plus(CHANGE));
             return None;
@@ -130,8 +132,8 @@ impl QuietTime {
         if unsettled.is_some() {
             self.has_failed = fault.is_none();
         } else if groups_due <= now {
-            // Groups must keep their assignments only from this point, because members may have been rejoining at a new coordinator
-            // until now.
+            // Start requiring stable group assignments only now, because members may have needed this long to rejoin at a new
+            // coordinator.
             self.rest.begin();
         } else if self.put_off < PUT_OFF_MAX {
             self.put_off += 1;

@@ -36,7 +36,8 @@ impl PartitionLedger {
         self.is_beyond_promise = true;
     }
 
-    /// Restores the durability guarantees when a new leader takes over, regardless of what its log contains.
+    /// Makes the durability guarantees apply again from the new leader's epoch onward, regardless of what that leader's log
+    /// contains.
     pub(in crate::check) fn begin_anew(&mut self, epoch: LeaderEpoch) {
         if std::mem::take(&mut self.is_beyond_promise) {
             self.given_up_before = epoch;

@@ -91,8 +91,8 @@ fn partition_unsettled(state: &SharedState, partition: &PartitionLedger, now: In
     let is_internal = is_internal(&state.names.topic(partition.partition.topic));
     let end = if is_internal { partition.pace.settled_end(now, leader.end()) } else { leader.end() };
     // Nothing is committed while the ISR is smaller than `min.insync.replicas` (KIP-966). Eligible leader replicas exist only while
-    // the ISR is that small. Even then, the set may be empty because it excludes replicas that returned with a new disk or after an
-    // unclean shutdown.
+    // the ISR is below that minimum. Even with such a small ISR, there may be no eligible leader replicas, because Kafka excludes
+    // replicas that returned with a new disk or after an unclean shutdown.
     let wanted = state.keeping.min_insync_replicas(partition.partition.topic).map(|wanted| wanted.min(facts.replicas.len()));
     let waits_for_min_isr = state.promises.variants.min_isr_hw.is_on();
     let is_below_min_isr = !facts.elr.is_empty() || (waits_for_min_isr && wanted.is_some_and(|wanted| facts.isr.len() < wanted));

@@ -23,7 +23,7 @@ pub(in super::super) struct Chains {
 }
 
 impl Chains {
-    /// Returns the end offset (exclusive) of the records that have been linked.
+    /// Returns the end offset (exclusive) of the records that have been linked by key so far.
     pub(super) fn end(&self) -> Offset {
         Offset(self.links.len() as u64)
     }

@@ -11,10 +11,11 @@
 //! As a result, a consumer ends up with the latest value of every key regardless of its starting offset, and this remains true
 //! after a leader change. The log cleaner must not remove any record from a topic that is not compacted.
 //!
-//! The check fails at a `SegmentCleaned` event that removes any other record or sets a delete horizon that is too early. It also
-//! fails at a `LogRecovered` event that completes such a cleaning. The check also fails at a `BecameLeader` event if the new leader
-//! has all uncompacted committed records, but its latest value for some key is outdated or deleted. This happens when the newer
-//! record was compacted on all other replicas before the new leader fetched it. No other check detects these errors.
+//! The check fails at a `SegmentCleaned` event that removes any other record or sets a delete horizon that is too early. The check
+//! also fails at a `LogRecovered` event if recovery completes a log cleaner pass that breaks these rules. The check also fails at a
+//! `BecameLeader` event if the new leader has all uncompacted committed records, but its latest value for some key is outdated or
+//! deleted. This happens when the newer record was compacted on all other replicas before the new leader fetched it. No other check
+//! detects these compaction errors.
 //!
 //! The check does not model `min.compaction.lag.ms`, which protects recent records, or `max.compaction.lag.ms`, which sets a
 //! deadline for cleaning.
@@ -39,7 +40,7 @@ use tribunal_model::time::{Duration, Timestamp};
 struct Cleaned {
     /// The wall-clock time at which the current log cleaner pass started.
     began: Option<Timestamp>,
-    /// The end offset and start time of each log cleaner pass that went further than all earlier passes.
+    /// The end offset and start time of each log cleaner pass that reached a higher offset than any earlier pass.
     passes: Vec<(Offset, Timestamp)>,
 }
 
@@ -66,7 +67,7 @@ impl CleaningBasis {
     fn of(ctx: CheckContext<'_>, shared: Shared<'_>, partition: TopicPartition) -> Option<Self> {
         let process = ctx.event.process;
         // Until the broker has applied a configuration change, it may use either the old or the new configuration. The check
-        // therefore uses the shortest retention.
+        // therefore uses the smallest `delete.retention.ms` that the broker may be using.
         let rules = shared.keeping.rules.of(partition.topic, shared.live.applied(process));
         let delete_retention = rules.map(|config| config.delete_retention).min()?;
         Some(Self { process, wall: shared.keeping.clocks.wall(process, ctx.event.at), delete_retention })
@@ -115,8 +116,8 @@ impl CompactionContract {
     /// Notes that a log cleaner pass finished at offset `end`.
     fn end(&mut self, process: ProcessId, partition: TopicPartition, end: Offset) {
         let Some(log) = self.logs.get_mut(&(process, partition)) else { return };
-        // A tombstone's retention period starts with the first cleaning that reaches the tombstone (KIP-534). Later cleanings do
-        // not restart the period.
+        // A tombstone's retention period starts with the first cleaning that reaches the tombstone (KIP-534). Later log cleaner
+        // passes do not restart the retention period.
         let is_farther = log.passes.last().is_none_or(|(last, _)| *last < end);
         if let Some(began) = log.began.take().filter(|_| is_farther) {
             log.passes.push((end, began));
@@ -226,7 +227,7 @@ impl CompactionContract {
             (CleaningReason::Superseded, Some(_)) => (!is_superseded(shared, measure.process, place))
                 .then_some((ViolationKind("removed-latest-value"), "the log has no newer record with that key")),
             // The log cleaner may always remove aborted records. The transaction checks verify that `read_committed` consumers
-            // never read them.
+            // never read aborted records.
             (CleaningReason::Aborted, Some(_)) => None,
             (CleaningReason::Tombstone, Some(entry)) => self.tombstone_wrong(shared, measure, place, entry),
         };
@@ -277,8 +278,8 @@ impl CompactionContract {
         let horizon = base.and_then(|base| self.horizons.get(&(ledger.partition, base)));
         let passes = self.logs.get(&(measure.process, ledger.partition)).map_or(&[][..], |log| log.passes.as_slice());
         let first = passes.iter().find(|(end, _)| *end > offset);
-        // The first log cleaner pass writes the delete horizon into the batch (KIP-534). If the batch has no horizon,
-        // `delete.retention.ms` is measured from that first pass.
+        // The first log cleaner pass writes the delete horizon into the batch (KIP-534). If the batch has no delete horizon,
+        // `delete.retention.ms` is measured from the first pass that reached the batch.
         let is_due = horizon.is_some_and(|horizon| *horizon <= wall)
             || first.is_some_and(|(_, began)| began.plus(measure.delete_retention) <= wall);
         (!is_due).then_some((

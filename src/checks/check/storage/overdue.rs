@@ -2,8 +2,8 @@
 //!
 //! The `retention-contract` check scans the logs four times in each interval of length `patience`.
 //!
-//! Invariant: a segment's wait for deletion is measured from the first scan that finds it eligible. The
-//! measurement restarts when the broker restarts or is paused, or when its clock or the configuration changes.
+//! Invariant: the deadline for deleting a segment is measured from the first scan that finds the segment eligible. The deadline is
+//! reset when the broker restarts or is paused, or when its clock or the configuration changes.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -20,7 +20,7 @@ pub(super) struct Overdue {
 }
 
 impl Overdue {
-    /// Creates a tracker for brokers that run two retention checks within `patience`.
+    /// Creates a tracker for overdue segments. `patience` is the time within which a broker runs two retention checks.
     pub(super) fn new(patience: Duration) -> Self {
         Self { patience, ..Self::default() }
     }

@@ -2,16 +2,18 @@
 //!
 //! A consumer that starts after compaction reads fewer records than one that started earlier, but should end up with the same
 //! values. However, a tombstone is retained only for `delete.retention.ms`. A consumer that read the old value and resumes after
-//! the tombstone is gone never sees the deletion. Kafka allows this outcome, so the check is advisory.
+//! the tombstone is gone never sees the deletion. Kafka allows a consumer to miss a deletion in this way, so the check is only
+//! advisory.
 //!
 //! The check fails at the `PollReturned` event at which a consumer reaches the end of the committed log, if the consumer missed the
 //! latest record of some key.
 //!
 //! The check discards the values that a consumer has read whenever the consumer's position is set: at startup, after a seek or an
-//! offset reset, or when the partition changes owner. The consumer does not have to read the records before that position.
+//! offset reset, or when the partition changes owner. The consumer is not expected to read any records before its new position.
 //!
 //! Invariant: a key is stale if the consumer did not read the key's latest record below its position. However, the key is not stale
-//! if the missed record and the last consumed record are both tombstones. Tracking has no cost until the consumer skips a record.
+//! if the missed record and the last consumed record are both tombstones. The check does not track any keys until the consumer
+//! skips a record.
 //!
 //! The check is not exercised if no consumer reached the end of a compacted topic.
 

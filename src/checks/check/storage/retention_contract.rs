@@ -7,12 +7,12 @@
 //! * The log would still hold at least `retention.bytes` without the segment.
 //! * The log start offset has passed the segment.
 //!
-//! The first two cases apply only if `cleanup.policy` includes `delete`. A broker must never delete records at or above the high
-//! watermark. A live broker with a running clock must delete an eligible segment within two retention checks. The deadline is not
-//! checked for logs that are also compacted, because the log cleaner deletes their segments.
+//! Size-based and time-based retention apply only if `cleanup.policy` includes `delete`. A broker must never delete records at or
+//! above the high watermark. A live broker with a running clock must delete an eligible segment within two retention checks. The
+//! deadline is not checked for logs that are also compacted, because the log cleaner deletes their segments.
 //!
 //! The check fails at a `SegmentDeleted` event that the broker's configuration does not allow, or at the first event after an
-//! eligible segment has missed the deadline. No other check detects these errors.
+//! eligible segment has missed the deadline. No other check detects invalid or overdue segment deletions.
 //!
 //! Segments that are deleted too early or too late in true simulated time are reported but are not violations. In Kafka, a fast
 //! clock causes recent records to be deleted, and a future timestamp causes old records to be kept.
@@ -179,7 +179,7 @@ impl Check for RetentionContract {
                 Some(Timing::InTime) | None => {}
             },
             Fact::Log(LogFact::SegmentCleaned { cleaned }) => self.shelf(ctx, cleaned.partition).clean(cleaned),
-            // The broker does not apply retention to a fenced log until it restarts.
+            // After a log is fenced, the broker does not apply retention to that log until the next restart.
             Fact::Log(LogFact::LogFenced { partition, .. }) => self.forget(process, *partition),
             Fact::World(WorldFact::DiskReplaced { .. }) => {
                 self.shelves.retain(|(of, _), _| *of != process);
@@ -249,7 +249,7 @@ struct DeletedSegment<'a> {
 }
 
 impl DeletedSegment<'_> {
-    /// Describes why the deletion is invalid under every configuration, or returns `None`.
+    /// If no retention configuration could allow this segment to be deleted, returns the reason.
     fn out_of_order(&self) -> Option<(ViolationKind, String)> {
         if let Some(first) = self.first.filter(|first| *first < self.facts.base) {
             return Some((

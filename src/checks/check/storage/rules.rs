@@ -1,13 +1,13 @@
 //! Tracks each topic's configuration history and the versions that a broker may be using.
 //!
 //! The event for a configuration change is emitted when the change is committed, but a broker uses the change only after applying
-//! that part of the metadata log. The broker may use either version until it has applied metadata that was committed after the
-//! event.
+//! that part of the metadata log. The broker may use either the old or the new configuration until it has applied metadata that was
+//! committed after the change.
 //!
 //! Invariant: old versions are never discarded, because a broker may be disconnected forever. Callers pass the metadata offset that
 //! the broker has applied.
 //!
-//! Per-broker defaults are not modeled. Once a per-broker default is set, no topic is checked.
+//! Per-broker defaults are not modeled. If a run sets a per-broker default, the storage checks skip all topics from then on.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -37,7 +37,7 @@ struct ConfigHistory {
 /// The configuration histories of all topics, keyed by name. A recreated topic replaces the deleted topic.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ConfigHistories {
-    /// The defaults from the brokers' static configuration, or `None` if topics can no longer be checked.
+    /// The defaults from the brokers' static configuration, or `None` if a per-broker default has been set, which is not modeled.
     file: Option<TopicConfig>,
     /// The cluster-wide dynamic settings, keyed by broker configuration name.
     cluster: SortedMap<String, String>,

@@ -18,9 +18,9 @@ use tribunal_model::ids::Offset;
 pub(super) struct StaleKey {
     /// The offset of the outdated record in the log.
     pub(super) present: Offset,
-    /// The offset of the newer record that is missing.
+    /// The offset of the newer record with the same key, which is missing from the log.
     pub(super) missing: Offset,
-    /// The offset of an even newer record in the log that supersedes the outdated value.
+    /// The offset of a record that follows the missing record and supersedes the outdated value, if the log has one.
     cured_at: Option<Offset>,
 }
 

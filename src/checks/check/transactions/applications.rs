@@ -19,7 +19,7 @@ pub(in super::super) enum KnownOutcome {
 #[derive(Clone, Debug)]
 pub(in super::super) struct ApplicationTransaction {
     pub(in super::super) id: TransactionalId,
-    /// The transaction's position among its application's transactions, starting at 1.
+    /// The transaction's number, where 1 is the application's first transaction.
     pub(in super::super) number: u32,
     pub(in super::super) outcome: KnownOutcome,
     /// Whether any record of the transaction was committed (`is_committed`) or aborted (`is_aborted`).
@@ -62,8 +62,8 @@ impl ApplicationTransactions {
                 self.of_record.entry((*partition, record.digest)).or_default().push(index);
                 None
             }
-            // A record that was moved to a recreated topic still belongs to the same transaction. That record must not be confused
-            // with an identical record from the next transaction.
+            // A record that was moved to a recreated topic still belongs to the same transaction. The moved record must not be
+            // confused with an identical record from the next transaction.
             ClientFact::SendMoved { from, to, digest, .. } => {
                 let known = self.of_record.get(&(*from, *digest))?.clone();
                 self.of_record.entry((*to, *digest)).or_default().extend(known);

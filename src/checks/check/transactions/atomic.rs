@@ -3,7 +3,8 @@
 //! After `commitTransaction` returns, every record in the transaction must be committed. After `abortTransaction` returns, no
 //! record may be committed. If the application received no response, the records must be either all committed or all aborted.
 //!
-//! The check fails when a marker gives a record the wrong outcome, or when the call that ends the transaction returns.
+//! The check reports a violation when a marker wrongly commits or aborts a record, or when the call that ends the transaction
+//! returns a result that contradicts the log.
 //!
 //! The check is not exercised if no transaction ended.
 

@@ -120,7 +120,7 @@ impl Check for ExactlyOnce {
             if !end.promises.exactly_once.contains(group.as_str()) {
                 continue;
             }
-            // The group may have started in the middle of the log.
+            // The consumer group may have started reading in the middle of the log.
             let source = |offset| (GroupId::clone(group), *partition, offset);
             let mut of_partition = self.results.range(source(Offset::ZERO)..source(*committed));
             let first = of_partition.next().map_or(*committed, |((_, _, offset), _)| *offset);

@@ -54,7 +54,7 @@ pub(in super::super) struct CopyTransactions {
     /// All batches and markers that any leader has written since the first transaction. The map includes writes by a replaced
     /// leader that has not stepped down yet, because a later leader may have replicated them.
     written: SortedMap<(Offset, LeaderEpoch), LogWrite>,
-    /// The transactions in the newest leader's log. This field and the following fields are derived from `written`.
+    /// The transactions in the newest leader's log. This list and the indexes into it are computed from `written`.
     all: Vec<LoggedTransaction>,
     /// The last offset of each batch and the index of its transaction in `all`, keyed by base offset.
     batches: SortedMap<Offset, (Offset, usize)>,
@@ -66,8 +66,8 @@ pub(in super::super) struct CopyTransactions {
 impl CopyTransactions {
     /// Rebuilds the state for a new leader and returns the completed transactions in its log.
     ///
-    /// The predicate `has` returns whether the new leader's log contains the batch with a given base offset and epoch. Markers that
-    /// a replaced leader wrote may take effect only at this point.
+    /// The predicate `has` returns whether the new leader's log contains the batch with a given base offset and epoch. A marker
+    /// written by a former leader may not take effect until the new leader takes over.
     pub(in super::super) fn lead(
         &mut self,
         epoch: LeaderEpoch,
@@ -107,7 +107,7 @@ impl CopyTransactions {
         self.write(LogWrite::Marker { producer, is_committed })
     }
 
-    /// Stores the most recent write, and applies it if it comes from the newest leader.
+    /// Stores the most recently written batch or marker, and updates the transactions if the newest leader wrote it.
     fn write(&mut self, written: LogWrite) -> Option<EndedTransaction> {
         let ((base, _), written_in) = self.last?;
         self.written.insert((base, written_in), written);

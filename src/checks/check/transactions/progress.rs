@@ -1,8 +1,8 @@
 //! `transactions-complete` and `stable-offset-advances`: transactions do not hang.
 //!
 //! After a quiet period (see `converges`), every decided transaction must have its markers, and no partition may be blocked by a
-//! transaction that no coordinator will end. The checks fail at the first event after a quiet period if the corresponding condition
-//! is false.
+//! transaction that no coordinator will end. If a marker is still missing or a partition is still blocked, the corresponding check
+//! fails at the first event after the quiet period.
 //!
 //! In a known Apache Kafka bug, a leader never responds to a WriteTxnMarkers request ([`KafkaFault::UnansweredMarkers`]). The
 //! affected coordinator's transactions are exempt until the coordinator times out the request and resends the markers.

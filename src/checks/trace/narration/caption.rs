@@ -144,7 +144,7 @@ pub enum Caption {
         controller: Actor,
         outage: Outage,
     },
-    /// A process restarts. `retained` is the record that the animation follows, if the process still has that record.
+    /// A process restarts. If the process still has the animated record after the restart, `retained` holds that record.
     Restarted {
         process: Actor,
         retained: Option<Records>,
@@ -193,15 +193,15 @@ pub enum SendKind {
     Duplicate,
     /// The application itself has sent the same key and value more than once.
     Identical,
-    /// The record is in a log, but the network drops the response.
+    /// A broker has appended the record, but the network drops the response to the producer.
     ResponseLost,
-    /// The record is in a log, but the network drops a retry.
+    /// A broker has already appended the record, and the network drops the producer's retry.
     RetryLost,
     BrokerDown,
     RequestLost,
 }
 
-/// The verb of a [`Caption::Shared`]. Consecutive captions with equal actions can be merged.
+/// The verb of a [`Caption::Shared`]. Consecutive captions that describe the same action can be merged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
     Replicate,
@@ -216,7 +216,8 @@ pub enum Action {
     Deduplicate,
     Delete(Deletion),
     Read,
-    /// The consumer reads the records. The number counts the other records in the same poll, which the animation does not show.
+    /// The consumer reads the records. The field is the number of other records that the same poll returned but the animation does
+    /// not show.
     ReadWithOthers(usize),
     ReadAgain,
     /// Another member of the consumer group has already read the records.
@@ -225,7 +226,7 @@ pub enum Action {
     /// The consumer resumes at the given committed offset and thereby skips records that were never processed.
     SkipTo(Offset),
     Process,
-    /// The consumer processes the records after the given delay. The delay starts when the producer sends the records.
+    /// The consumer processes the records after the given delay. The delay is measured from the time the producer sent the records.
     ProcessLate(Duration),
     ProcessAgain,
 }

@@ -18,7 +18,7 @@ const KEY: usize = 10;
 pub struct LabelContext<'a> {
     pub events: &'a [Event],
     pub names: &'a Names,
-    /// Whether labels must name their partition.
+    /// Whether labels must include the partition name.
     pub names_partition: bool,
 }
 
@@ -309,8 +309,8 @@ fn world(fact: &WorldFact) -> Option<Vec<String>> {
     })
 }
 
-/// Returns the labels for several events of the same kind in one process, such as `24 × send`. `last` holds the labels of the last
-/// event.
+/// Returns the labels for several events of the same kind in one process, such as `24 × send`. The `last` argument holds the labels
+/// of the most recent of these events.
 #[must_use]
 pub fn several(count: usize, last: &[String]) -> Vec<String> {
     let verbs = last.iter().filter_map(|words| words.split([' ', ':']).next());
@@ -332,8 +332,8 @@ pub fn role(process: ProcessId, is_producer: bool) -> &'static str {
     }
 }
 
-/// Returns the text of an event without the producer's `acks` setting. Two runs that differ only in that setting then have the same
-/// text for the same outcome.
+/// Returns the text of an event without the producer's `acks` setting. As a result, two runs that differ only in `acks` describe
+/// the same outcome with the same text.
 #[must_use]
 pub fn without_acks(event: &Event, names: &Names, events: &[Event]) -> String {
     match &event.fact {

@@ -173,7 +173,7 @@ struct Life<'a> {
     names: &'a Names,
     /// The servers whose logs contain the record.
     holders: SortedSet<ProcessId>,
-    /// Whether each group's committed offset is past the record.
+    /// For each consumer group, whether the group has committed an offset beyond this record.
     committed_by: SortedMap<GroupId, bool>,
     is_committed: bool,
     /// The producers that have an open transaction in the partition, each with its epoch.
@@ -286,7 +286,7 @@ impl Life<'_> {
             }
             LogFact::TransactionBegan { partition: of, producer, epoch, first } if *of == partition => {
                 self.open.insert(*producer, *epoch);
-                // This record starts the transaction only if the leader has just appended its batch.
+                // The record is the first in the transaction only if the leader has just appended the record's batch.
                 let is_first = is_holder && *first <= offset && self.is_just_appended(event);
                 if is_first {
                     self.transaction = Some(*producer);

@@ -41,8 +41,8 @@ pub struct FollowedRecord {
     pub partition: TopicPartition,
     pub offset: Offset,
     pub digest: Digest,
-    /// The key steps in the record's history, in order. These are its send, its acknowledgment, the discovery that a new leader
-    /// lacks it, and its removal from a replica.
+    /// The key steps in the record's history, in order. At these steps, the record is sent, acknowledged, found to be missing on a
+    /// new leader, and removed from a replica.
     pub steps: Vec<Step>,
 }
 
@@ -73,7 +73,7 @@ pub fn of_run(events: &[Event], names: &Names, violations: &[Step]) -> Vec<Timel
     Narrator::new(events, names, None).lines(&parts)
 }
 
-/// For each error code, returns the first step at which a write was rejected or a send failed with that error. These errors explain
+/// For each error code, returns the first step at which a write was rejected or a send failed with that error. Write errors explain
 /// most outages that cause no data loss.
 fn first_write_errors(events: &[Event]) -> impl Iterator<Item = Step> {
     let mut seen = SortedSet::new();
@@ -148,7 +148,7 @@ struct Narrator<'a> {
     view: View,
     /// The number of events that `view` has applied.
     applied: usize,
-    /// The step of the previous line.
+    /// The step of the event shown on the previous line of the timeline.
     previous: Option<Step>,
 }
 
@@ -157,7 +157,7 @@ impl<'a> Narrator<'a> {
         Self { events, names, record, view: View::new(), applied: 0, previous: None }
     }
 
-    /// Describes `parts`, which must be in chronological order.
+    /// Builds the timeline's lines from `parts`, which must be in chronological order.
     fn lines(mut self, parts: &[Part]) -> Vec<TimelineLine> {
         let events = self.events;
         let is_shown = |step| parts.contains(&Part::Shown(step));

@@ -55,8 +55,8 @@ impl PartitionView {
             Role::None if is_named => Belief::NotYetLeader,
             Role::None if is_assigned => Belief::Idle,
             Role::None => Belief::True,
-            // This case includes the elected leader if it is still in an older epoch. That broker rejects requests for the new
-            // epoch with UNKNOWN_LEADER_EPOCH (KIP-320).
+            // This arm also matches an elected leader that is still acting in an older leader epoch. That broker rejects requests
+            // for the new epoch with UNKNOWN_LEADER_EPOCH (KIP-320).
             Role::Leader { epoch } if !is_named || epoch != truth.epoch => Belief::StillLeads { epoch },
             Role::Leader { .. } => match replica.isr {
                 Some((isr, _)) if isr != truth.isr => Belief::OtherIsr { isr },

@@ -191,8 +191,8 @@ impl OwnedView {
         self.holdings.iter().filter(|holding| holding.end.is_none()).map(|holding| holding.process)
     }
 
-    /// Returns the total time that the partition has had no owner, in microseconds. The measurement runs from its first assignment
-    /// to `now`.
+    /// Returns the total time that the partition has had no owner, in microseconds. The total covers the period from the
+    /// partition's first assignment until `now`.
     #[must_use]
     pub fn idle_us(&self, now: Instant) -> u64 {
         let Some(first) = self.holdings.first() else { return 0 };

@@ -1,8 +1,8 @@
 //! The view of the network. For each one-way link between two processes, the view tracks the messages in flight, the latest latency
 //! and any failure that blocks messages.
 //!
-//! Invariant: a message is in flight from the moment it is sent until it arrives or is dropped. The message is counted once,
-//! regardless of any events in between.
+//! Invariant: a message is in flight from the moment it is sent until it arrives or is dropped. Each message in flight is counted
+//! once, regardless of how many events it causes on the way.
 
 use std::sync::Arc;
 
@@ -103,7 +103,7 @@ impl Links {
                 Arc::make_mut(&mut self.flights).push(flight);
                 let link = self.link_mut(from, to);
                 link.in_flight = link.in_flight.saturating_add(1);
-                // If this message is also delayed, a separate event follows.
+                // Reset the delayed state, because a separate event will report any delay of the new message.
                 if link.last == LastMessage::Delayed {
                     link.last = LastMessage::Fine;
                 }
@@ -136,7 +136,7 @@ impl Links {
                 let (from, to) = (flight.from, flight.to);
                 let link = self.link_mut(from, to);
                 link.waiting = link.waiting.saturating_add(u32::from(!was_waiting));
-                // A link failure is displayed separately, so flag the message only if the link is up.
+                // A link failure is displayed separately, so mark the message as lost only if the link is up.
                 if matches!(why, DropReason::Loss | DropReason::Silenced) && link.cuts == 0 {
                     link.last = LastMessage::Lost;
                 }

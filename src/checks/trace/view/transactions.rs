@@ -119,7 +119,7 @@ impl LogTransactions {
         let index = spans.partition_point(|span| span.first <= cell.offset).checked_sub(1)?;
         let outcome = match spans.get(index)?.end {
             None => TransactionOutcome::Open,
-            // A record after the marker does not belong to any transaction.
+            // A record that follows the marker of its producer's last transaction does not belong to any transaction.
             Some((marker, _)) if marker < cell.offset => return None,
             Some((_, true)) => TransactionOutcome::Committed,
             Some((_, false)) => TransactionOutcome::Aborted,

@@ -109,8 +109,8 @@ impl Ledger {
             if ledger.copy(process).is_none() {
                 continue;
             }
-            // This call must come first because it saves the old log. The leader may still count this replica when it acknowledges
-            // an acks=all request.
+            // Call `suspect` first, because it saves the log's records before they are cleared. The leader may still count this
+            // replica when it acknowledges an acks=all request.
             ledger.suspect(process, DiskState::Whole);
             let copy = ledger.copy_mut(process);
             copy.restart(Offset::ZERO);
@@ -237,8 +237,8 @@ impl PartitionLedger {
         entry_at(&self.trunk, offset)
     }
 
-    /// Returns whether the committed log has an earlier copy of the record. Copies that any replica has deleted or compacted do not
-    /// count.
+    /// Returns whether the committed log has an earlier copy of the record. A copy is ignored if any replica has removed it through
+    /// retention or compaction.
     pub(in crate::check) fn has_before(&self, offset: Offset, digest: Digest) -> bool {
         let is_it = |at: Offset| self.committed(at).is_some_and(|entry| entry.digest == digest) && !self.cleaned.contains(at);
         (self.highest_start.0..offset.0).map(Offset).any(is_it)
@@ -307,7 +307,7 @@ impl PartitionLedger {
             }
     }
 
-    /// Compares two logs below `end`. Returns the offset of the first record that is in the first log but not in the second.
+    /// Returns the lowest offset below `end` at which the log `one` has a record that the log `other` lacks.
     pub(in crate::check) fn first_difference(&self, one: &LogCopy, other: &LogCopy, end: Offset) -> Option<Offset> {
         if one.agreed().min(other.agreed()) >= end {
             return None;
@@ -401,8 +401,9 @@ impl PartitionLedger {
         for copy in &mut self.copies {
             let ProcessId::Broker(broker) = copy.process else { continue };
             // A replica loses its exemption once it has left the ISR and the eligible leader replicas, because it needs all
-            // committed records to rejoin. If the replica was already outside both sets, it stays exempt until its broker
-            // re-registers (KIP-903). Until then, an ISR proposal from before the data loss can still add the replica.
+            // committed records to rejoin. A replica that was already neither in the ISR nor an eligible leader replica stays
+            // exempt until its broker re-registers (KIP-903). Until the broker re-registers, a proposal made before the data loss
+            // can still add the replica to the ISR.
             let is_released = !after.contains(broker) && (before.contains(broker) || copy.has_registered);
             copy.is_suspect &= !is_released;
         }
@@ -446,8 +447,8 @@ impl PartitionLedger {
         self.excuse(process);
     }
 
-    /// Allows leaders to treat this replica as in sync until they learn of its data loss. The exemption covers current leaders and
-    /// brokers that have not yet learned of their election.
+    /// Allows leaders to treat a replica as in sync until they learn that the replica lost data. This exemption applies to current
+    /// leaders and to brokers that do not yet know that they have been elected leader.
     fn excuse(&mut self, process: ProcessId) {
         let ProcessId::Broker(broker) = process else { return };
         let epoch = self.facts.as_ref().map_or(self.newest_epoch, |facts| facts.epoch);

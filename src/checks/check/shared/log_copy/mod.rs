@@ -1,7 +1,7 @@
 //! A replica's log, stored as a difference from the committed log.
 //!
-//! The replica's log equals the committed log up to the offset `agreed`. The remaining records form a separate tail, which is
-//! either uncommitted or divergent.
+//! The replica's log equals the committed log up to the offset `agreed`. The replica's later records, which are either uncommitted
+//! or divergent, are stored separately in `tail`.
 //!
 //! Invariant: if the committed log extends past `agreed`, the first entry of the tail differs from the committed record. Each
 //! entry's `chain` is a digest of the whole log up to that entry, so two logs can be compared at a single offset.
@@ -63,7 +63,8 @@ pub(in crate::check) struct LogCopy {
     pub(in crate::check) process: ProcessId,
     /// The log start offset.
     pub(in crate::check) start: Offset,
-    /// The first offset that is compared. Earlier records are below the log start offset of this replica or its leader.
+    /// The offset at which the checks start comparing this log with other logs. Records before that offset are below the log start
+    /// offset of this replica or its leader.
     pub(in crate::check) outgrown: Offset,
 
     /// The replica's local high watermark.
@@ -98,7 +99,7 @@ pub(in crate::check) struct LogCopy {
     /// The offsets of records that were removed by compaction but still count as present.
     pub(in crate::check) gaps: Ranges,
     /// The end offset (exclusive) of the range that the log cleaner is currently cleaning. The cleaner may already have removed
-    /// records that no event has reported.
+    /// records from this range without emitting an event yet.
     pub(in crate::check) cleaning_to: Option<Offset>,
     /// The end offset (exclusive) of the prefix that this log shares with the committed log.
     agreed: Offset,
@@ -194,7 +195,7 @@ impl LogCopy {
         self.remnants.entry_before_loss(trunk, offset)
     }
 
-    /// Appends a batch at the batch's own offsets. The result reports any gap or overlap.
+    /// Appends a batch, keeping its offsets. The return value reports any gap or overlap between the log and the batch.
     pub(in crate::check) fn append(&mut self, trunk: &[ComparedRecord], cleaned: &Ranges, batch: &BatchFacts) -> Written {
         let mut written = Written::default();
         if self.remnants.replace_deleted() {
@@ -236,7 +237,7 @@ impl LogCopy {
 
     /// Appends the committed record at `at` if a log cleaner removed that record. Returns whether the record was appended.
     fn fill(&mut self, trunk: &[ComparedRecord], cleaned: &Ranges, at: Offset, written: &mut Written) -> bool {
-        // The missing record can be identified as the committed record only if this log has matched the committed log so far.
+        // Fill the gap from the committed log only if the two logs match up to this offset.
         let can = self.tail.is_empty() && self.agreed == at && entry_at(trunk, at).is_some() && cleaned.contains(at);
         if can {
             self.agreed = at.next();
@@ -246,7 +247,8 @@ impl LogCopy {
         can
     }
 
-    /// Stops comparing records below `start`. A log that diverged only below `start` then matches the committed log.
+    /// Stops comparing records below `start`. If a log differs from the committed log only below `start`, the two logs count as
+    /// equal after this call.
     pub(in crate::check) fn let_go_below(&mut self, trunk: &[ComparedRecord], start: Offset) {
         let start = start.min(self.end()); // The replica may be lagging far behind.
         let is_committed = start.previous().is_some_and(|last| entry_at(trunk, last).is_some());
@@ -296,7 +298,8 @@ impl LogCopy {
     }
 
     /// Moves the log start offset to `start`. The log is reset if it ends before `start`. An empty log is also reset if `start` is
-    /// lower than its current start. This happens when the log starts in the middle of a batch and then receives the whole batch.
+    /// lower than its current start. The start offset moves backward when an empty log starts in the middle of a batch and the
+    /// replica then fetches the whole batch.
     pub(in crate::check) fn advance_start(&mut self, trunk: &[ComparedRecord], start: Offset) {
         if start > self.end() || (start < self.start && self.start == self.end()) {
             self.restart(start);

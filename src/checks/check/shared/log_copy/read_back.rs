@@ -1,7 +1,8 @@
 //! Rebuilds a replica's log after recovery from disk.
 //!
 //! Invariant: an offset that is missing in the middle of the log still counts as present if the log cleaner may have removed it.
-//! Any records that were below the log start offset stay excluded, regardless of the start offset in the last checkpoint.
+//! Records that were below the log start offset before recovery are still left out of log comparisons, regardless of the start
+//! offset in the last checkpoint.
 
 use super::{ComparedRecord, DiskState, EpochModel, LogCopy, entry_at};
 use tribunal_model::event::RecoveryFacts;

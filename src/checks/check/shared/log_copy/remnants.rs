@@ -19,7 +19,8 @@ pub(super) struct Remnants {
     /// The start offset and records of the deleted log. Until a new log is created, the deleted log can reappear after a power
     /// failure.
     deleted: Option<(Offset, Vec<ComparedRecord>)>,
-    /// The log just before the disk last lost data, stored as the end of the committed prefix and the remaining tail.
+    /// The contents of the log just before the most recent data loss, stored as the end of the committed prefix and the remaining
+    /// tail.
     before_loss: Option<(Offset, VecDeque<ComparedRecord>)>,
 }
 

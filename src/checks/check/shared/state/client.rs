@@ -89,7 +89,7 @@ impl SharedState {
                 self.quiet.disturb(event.at);
             }
             ClientFact::GroupJoined { group, member, epoch } => self.groups.join(event.process, group, member, *epoch),
-            // A consumer rejoins after the errors listed here and stops after any other error.
+            // A consumer rejoins its group after the three errors listed below, and stops after any other error.
             ClientFact::MembershipLost { code, .. }
                 if !matches!(code, ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration | ErrorCode::FencedMemberEpoch) =>
             {

@@ -7,7 +7,8 @@ use crate::check::change::ObservedChange;
 use tribunal_model::event::{ControllerFact, PartitionFacts, is_internal};
 use tribunal_model::ids::{BrokerId, BrokerSet, TopicId, TopicPartition};
 
-/// The setting that allows acknowledged records to be lost, even if it is enabled only later in the run.
+/// The name of the unclean leader election setting. Enabling this setting at any point in a run allows acknowledged records to be
+/// lost.
 const UNCLEAN: &str = "unclean.leader.election.enable";
 
 impl SharedState {
@@ -63,8 +64,8 @@ impl SharedState {
         }
         let before = ledger.facts.clone();
         ledger.change(Arc::clone(now));
-        // Before notifying the checks, note that every eligible replica shut down uncleanly. Otherwise, they would report the loss
-        // as a violation.
+        // If every eligible replica shut down uncleanly, store that fact before notifying the checks, so that they do not report
+        // the resulting data loss as a violation.
         if before.as_ref().is_some_and(|before| is_beyond_promise(before, now, self.unclean_shutdowns)) {
             ledger.lose_candidates();
         }

@@ -57,8 +57,8 @@ impl SharedState {
         }
     }
 
-    /// Detects a log that was recreated instead of recovered because its directory was lost. No event reports this case, so it is
-    /// inferred when the restarted broker reports a lower log end offset than before.
+    /// Detects a log that was recreated instead of recovered because its directory was lost. No event reports a recreated log, so
+    /// the loss is inferred when the restarted broker reports a lower log end offset than before.
     pub(super) fn note_begun_empty(&mut self, checks: &mut Listeners<'_>, partition: TopicPartition, end: Offset) {
         let copy = self.ledger.partition_mut(partition).copy_mut(checks.event.process);
         if !std::mem::take(&mut copy.is_unread) || end >= copy.end() {

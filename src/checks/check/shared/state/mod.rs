@@ -79,12 +79,12 @@ impl Listeners<'_> {
     }
 }
 
-/// The grace period during which consumer protocol members may keep reading a recreated topic, which they identify by name. This
-/// interval covers the members' next heartbeats and the commits that follow.
+/// How long group members that use the consumer protocol may keep reading a recreated topic, which they identify by name. This
+/// grace period is long enough for the members' next heartbeats and the offset commits that follow.
 const BY_NAME: Duration = Duration::from_secs(10);
 
 impl SharedState {
-    /// Returns the end offset of the corresponding partition in the deleted topic, if `partition` belongs to a recreated topic.
+    /// If the topic of `partition` was deleted and recreated, returns the end offset that the partition had before the deletion.
     pub(in crate::check) fn old_end(&self, partition: TopicPartition) -> Option<Offset> {
         self.made_again.get(&partition.topic)?;
         let name = self.names.topic(partition.topic);

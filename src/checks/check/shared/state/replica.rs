@@ -90,7 +90,7 @@ impl SharedState {
         let ended = self.ledger.partition_mut(partition).lead_transactions(process, epoch);
         self.end_transactions(checks, partition, &ended);
         checks.notify(self, ObservedChange::Leads { partition });
-        // The checks have now evaluated any loss, so the new leader's log becomes the basis of the committed log.
+        // The checks have now evaluated any data loss, so update the committed log to match the new leader's log.
         let ledger = self.ledger.partition_mut(partition);
         let lost = ledger.abandon_lost(process);
         let from = ledger.committed_end();

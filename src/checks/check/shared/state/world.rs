@@ -66,7 +66,7 @@ impl SharedState {
             DiskFault::SyncLied => {
                 if let Some(partition) = log_of(file) {
                     let copy = self.ledger.partition_mut(partition).copy_mut(event.process);
-                    // There is no way to tell which syncs took effect, so no records are treated as synced.
+                    // There is no way to tell which disk syncs took effect, so treat all records as unsynced.
                     copy.flushed = copy.start;
                 }
                 // A log's directory entry is durable only after the parent directory is synced, so entire logs may be missing after
@@ -93,8 +93,8 @@ impl SharedState {
         }
     }
 
-    /// Withdraws the violations that a disk fault explains. The fault's event is emitted after the events that it caused in the
-    /// same `step` call.
+    /// Withdraws the violations that a disk fault explains. Within one `step` call, a disk fault is reported after the events that
+    /// the fault caused.
     fn forgive(&self, checks: &mut Listeners<'_>, file: FilePath) {
         if let Some(partition) = log_of(file) {
             checks.notify(self, ObservedChange::DiskLied { partition });

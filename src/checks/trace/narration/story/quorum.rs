@@ -93,7 +93,7 @@ impl StoryContext<'_> {
                 "{process} has no known quorum leader in epoch {epoch} and waits for one to be elected.",
                 epoch = epoch.0
             )),
-            // The election and resignation events have more detailed explanations.
+            // These role changes are explained in more detail by the separate election and resignation events.
             QuorumRole::Resigned | QuorumRole::Leader => None,
         }
     }

@@ -421,7 +421,7 @@ fn named(offset: Offset, keys: Keys, key: Option<&bytes::Bytes>) -> String {
     key.map_or_else(|| offset.to_string(), |key| format!("{offset} ({})", keys.words(key, most(keys))))
 }
 
-/// Returns the maximum displayed length of a record key. The decoded keys of internal topics need more room.
+/// Returns the maximum displayed length of a record key. The limit is higher for internal topics, whose decoded keys are longer.
 fn most(keys: Keys) -> usize {
     match keys {
         Keys::Users => 12,
