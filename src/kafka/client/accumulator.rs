@@ -190,7 +190,7 @@ impl Accumulator {
     }
     // ANCHOR_END: reenqueue
 
-    /// Sorts an idempotent producer's queued batches by sequence number, following the order of the batch keys in `open`. Batches
+    /// Sorts an idempotent producer's queued batches by sequence number. `open` lists the batch keys in sequence order. Batches
     /// that have no sequence number yet stay at the end of the queue.
     pub(super) fn order_queue(&mut self, queue: QueueId, open: &[BatchKey]) {
         let index_of = |key: &BatchKey| open.iter().position(|open| open == key).unwrap_or(usize::MAX);
@@ -216,9 +216,9 @@ impl Accumulator {
         keys
     }
 
-    /// Returns the size limit for splitting a batch that was too large for the topic. The limit is normally `batch.size`, so a
-    /// batch smaller than `batch.size` is resent unchanged. Since KAFKA-8350, a batch that has already been split is halved
-    /// instead.
+    /// Returns the size limit for splitting a batch that was too large for the topic. The split limit is normally `batch.size`, so
+    /// a rejected batch that is smaller than `batch.size` is resent unchanged. Since KAFKA-8350, the limit for a batch that came
+    /// from an earlier split is half of that batch's size.
     pub(super) fn split_limit(&self, batch: &ProducerBatch, rule: BatchSplit) -> u64 {
         if batch.is_split && rule == BatchSplit::Halves { batch.size() / 2 } else { self.batch_size }
     }
@@ -271,7 +271,7 @@ impl Accumulator {
         self.queues.iter().filter(|(_, queue)| !queue.waiting.is_empty()).map(|(id, _)| *id).collect()
     }
 
-    /// Sets whether a send is waiting for memory. While a send is waiting, batches are sent without waiting for `linger.ms`.
+    /// Sets whether a send is waiting for memory. While buffer memory is exhausted, the producer ignores `linger.ms`.
     /// Returns whether the flag changed.
     pub(super) fn set_exhausted(&mut self, is_exhausted: bool) -> bool {
         std::mem::replace(&mut self.is_exhausted, is_exhausted) != is_exhausted

@@ -127,8 +127,8 @@ pub struct Admin {
     /// The ID of the command at the head of the queue. Command IDs start at 0.
     current: u32,
     is_in_flight: bool,
-    /// The completed commands with their errors and responses. The list is filled only if the admin client belongs to a service (a
-    /// user program in the simulation).
+    /// The completed commands with their errors and responses. Results are collected only if the admin client belongs to a service
+    /// (a user program in the simulation).
     answers: Option<ServiceAnswers>,
 }
 

@@ -18,8 +18,8 @@ pub(super) struct Backoff {
     pub(super) max: Duration,
 }
 
-/// The kind of operation being retried. Each kind has a separate random stream, so an extra retry of one kind does not change the
-/// jitter of other kinds.
+/// The kind of operation being retried. Each kind of operation uses a separate random number stream, so retrying one operation does
+/// not change the backoff jitter of the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reason {
     Metadata,

@@ -184,7 +184,7 @@ impl ProducerBatch {
         self.may_be_appended |= !proves_not_appended(code, acks);
     }
 
-    /// Marks the batch as possibly appended, because an attempt will never get a response.
+    /// Marks the batch as possibly appended, because the response to its Produce request will never arrive.
     pub(super) fn note_no_response(&mut self, code: ErrorCode) {
         self.last_error = Some(code);
         self.may_be_appended = true;
@@ -242,7 +242,8 @@ fn size_with(builder: &BatchBuilder, timestamp: Timestamp, record: &NewRecord) -
 /// Returns whether an error proves that the attempt did not append the batch.
 ///
 /// With `acks=all`, a "not leader" error does not prove that the append failed. A broker can append a batch and then lose
-/// leadership while it waits for the ISR. That broker returns the same error as a broker that was never the leader.
+/// leadership while it waits for the ISR. The producer then receives the same error as it would from a broker that was never the
+/// leader.
 fn proves_not_appended(code: ErrorCode, acks: Acks) -> bool {
     let is_rejection = matches!(
         code,

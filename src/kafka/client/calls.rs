@@ -72,7 +72,7 @@ impl Producer {
     /// Executes the application's queued producer calls until one of them blocks.
     pub(super) fn make_calls(&mut self, cx: &mut Context<'_>) {
         let turn = cx.trail();
-        // A send blocks until its partition is known, which delays all later calls.
+        // A `send` call blocks until the record has been assigned a partition, and the application's later calls wait behind it.
         while !self.sender.is_call_awaited() && self.has_sent_all() {
             let call = match self.application.plan {
                 Some(plan) => self.planned_call(plan, cx),

@@ -24,7 +24,7 @@ pub(super) struct RecordDeletion {
     timeout: Duration,
 }
 
-/// The errors found in one response.
+/// The partition errors in one response to the admin client.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct DeletionErrors {
     /// The first retriable error.
@@ -63,7 +63,7 @@ impl RecordDeletion {
         self.leaders.clear();
     }
 
-    /// Returns whether any known leader has yet to respond.
+    /// Returns whether the admin client is still waiting for a DeleteRecords response from any partition leader.
     pub(super) fn has_leaders(&self) -> bool {
         !self.leaders.is_empty()
     }

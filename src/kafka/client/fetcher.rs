@@ -38,7 +38,8 @@ pub(super) struct RequestedPartition {
 ///
 /// # Panics
 ///
-/// Panics if the broker has no fetchable partition. The caller must check for this case first.
+/// Panics if the broker has no fetchable partition. The caller must first check that at least one partition can be fetched from the
+/// broker.
 pub(super) fn request(
     assigned: &SortedMap<u32, AssignedPartition>,
     first: u32,
@@ -123,7 +124,7 @@ pub(super) fn read(from: Offset, fetched: &FetchedPartition, arrived: Trail, rea
 struct Aborted {
     /// The aborted transactions that the decoder has not reached yet, sorted by first offset.
     begins: VecDeque<(ProducerId, Offset)>,
-    /// The producers that have an aborted transaction in progress at the current offset.
+    /// The producers whose records at the current offset belong to an aborted transaction.
     open: SortedSet<ProducerId>,
 }
 

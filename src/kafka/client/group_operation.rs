@@ -109,7 +109,8 @@ impl GroupOperation {
         (self.coordinator, request)
     }
 
-    /// Returns the output rows for a query response. Responses to the preceding lookups produce no rows.
+    /// Returns the output rows for a query response. Responses to preliminary requests, such as FindCoordinator, produce no output
+    /// rows.
     pub(super) fn rows(&self, response: &Response) -> Vec<String> {
         match (&self.order, response) {
             (GroupOrder::ListOffsets(..), Response::ListOffsets(response)) => {

@@ -32,7 +32,7 @@ pub(super) enum OffsetQuery {
 }
 
 impl OffsetQuery {
-    /// Returns the lookup that the partition currently needs, if any.
+    /// Returns the offset lookup needed to reset or validate the partition's position, if any.
     pub(super) fn of(assigned: &AssignedPartition) -> Option<Self> {
         match assigned.state {
             FetchState::Resetting { spec, why } => Some(Self::Begin(spec, why)),

@@ -160,7 +160,7 @@ impl Metadata {
         self.topics.iter().find(|topic| topic.name == name)?.id
     }
 
-    /// Returns whether the last response listed the given broker.
+    /// Returns whether the last Metadata response listed the given broker.
     pub(super) fn has_broker(&self, broker: BrokerId) -> bool {
         self.brokers.contains(broker)
     }
@@ -255,7 +255,7 @@ impl Metadata {
         self.last_update = Some(cx.mono());
         self.version = self.version.wrapping_add(1);
         let is_listed = |name: &str| response.topics.iter().any(|received| received.name == name && received.error.is_none());
-        // A response for all topics omits the topics that have been deleted.
+        // If the client requested metadata for all topics, any topic missing from the response has been deleted.
         if self.needs_all_topics {
             self.topics.iter_mut().for_each(|topic| topic.is_deleted = !is_listed(&topic.name));
         }
@@ -269,12 +269,12 @@ impl Metadata {
             let Some(topic) = self.topics.iter_mut().find(|topic| topic.name == received.name) else { continue };
             is_new |= topic.apply(received, self.tracks_topic_ids);
             known += u32::from(received.error.is_none());
-            // Refresh again after a transient error, such as a topic being created or a leaderless partition. An invalid topic name
-            // is a permanent error.
+            // Refresh the metadata again after a transient error, for example if a topic is still being created or a partition has
+            // no leader. An invalid topic name is a permanent error.
             let is_partial = received.error.is_some() || received.partitions.iter().any(|partition| partition.error.is_some());
             self.needs_update |= is_partial && topic.refusal != Some(ErrorCode::InvalidTopicException);
         }
-        // Topics may have been added while the request was in flight.
+        // The client may have started using more topics while the Metadata request was in flight.
         let is_in_response = |name: &str| response.topics.iter().any(|received| received.name == name);
         let is_unanswered = |topic: &KnownTopic| topic.id.is_none() && !is_in_response(&topic.name);
         self.needs_update |= !self.needs_all_topics && self.topics.iter().any(is_unanswered);
@@ -285,12 +285,13 @@ impl Metadata {
 
     fn schedule_next_update(&mut self, cx: &mut Context<'_>) {
         let failures = self.equivalent_responses.max(1);
-        // Kafka recomputes the jitter each time a client checks whether a refresh is due. A producer makes this check only when its
-        // backoff expires, whereas a consumer makes it on every response. A consumer keeps receiving commit responses after its
-        // topic has been deleted, so it effectively gets the shortest possible backoff.
+        // Kafka recomputes the jitter each time a client checks whether a refresh is due. A producer checks for a due refresh only
+        // when its backoff expires, whereas a consumer checks after every response. A consumer keeps receiving commit responses
+        // after its topic has been deleted. The consumer therefore recomputes the jitter so often that it effectively waits only
+        // for the minimum backoff.
         //
-        // Kafka differs: Kafka recomputes the jitter for every metadata backoff. The simulator models the effect only for
-        // deleted topics, where it determines which client first discovers the recreated topic.
+        // Kafka differs: Kafka recomputes the jitter for every metadata backoff. The simulator models the resulting shorter backoff
+        // only after a topic is deleted, because the backoff then determines which client discovers the recreated topic first.
         let is_topic_gone = self.topics.iter().any(|topic| topic.id.is_some() && topic.is_deleted);
         let wait = if self.is_busy_without_topic && is_topic_gone {
             self.backoff.shortest_after(failures)

@@ -141,7 +141,7 @@ impl PartitionChooser {
     }
 
     /// Chooses the partition for a record. `candidates` lists the partitions that have a leader, or all partitions if none has a
-    /// leader. The list may be empty if [`PartitionChooser::needs_candidates`] returned `false`.
+    /// leader. `candidates` may be empty if [`PartitionChooser::needs_candidates`] returned `false`.
     pub(super) fn choose_partition(
         &mut self,
         key: Option<&[u8]>,
@@ -171,8 +171,8 @@ impl PartitionChooser {
     }
 
     /// Counts the bytes appended to the sticky partition. The producer switches partitions once the sticky partition has received
-    /// `batch.size` bytes and its last batch is full. After twice `batch.size` bytes, the producer switches even if the batch is
-    /// not full.
+    /// `batch.size` bytes and its last batch is full. Once the partition has received 2 × `batch.size` bytes, the producer switches
+    /// partitions even if the last batch is not full.
     pub(super) fn note_appended(&mut self, partition: PartitionIndex, bytes: u64, is_batch_full: bool) {
         if self.sticky != Some(partition) || self.stickiness == StickyPartitioner::PerBatch {
             return;

@@ -15,8 +15,8 @@
 //! ```
 //!
 //! Invariant: a consumer fetches only from the leader that validated its position, or from the preferred read replica chosen by
-//! that leader. The replica is used only until the preference expires (KIP-392). A position with a known leader epoch is
-//! revalidated whenever the leader changes (KIP-320).
+//! that leader. The consumer returns to the leader when the preferred read replica expires (KIP-392). A position with a known
+//! leader epoch is revalidated whenever the leader changes (KIP-320).
 //!
 //! Source: Kafka's `SubscriptionState`, `FetchPosition` and `FetchBuffer`.
 
@@ -41,7 +41,7 @@ pub(super) struct FetchPosition {
     pub(super) offset: Offset,
     /// The leader epoch of the last consumed record, or `None` after a seek or a reset.
     pub(super) offset_epoch: Option<LeaderEpoch>,
-    /// The leader for which the position is valid.
+    /// The partition leader and leader epoch that this fetch position is associated with.
     pub(super) leader: Option<LeaderIdAndEpoch>,
 }
 
@@ -129,12 +129,13 @@ pub(super) struct AssignedPartition {
     pub(super) from: StartFrom,
     /// Whether the application has paused the partition.
     pub(super) is_paused: bool,
-    /// Whether the partition will be revoked once a pending commit completes. Polls return no records from such a partition.
+    /// Whether the partition will be revoked once a pending commit completes. Polls return no records from a partition that is
+    /// pending revocation.
     pub(super) is_pending_revocation: bool,
     /// The records that have been fetched but not yet returned by a poll.
     pub(super) buffer: Option<Buffer>,
-    /// The offset that a user program has stored for its next commit. Applications declared in a scenario commit their position
-    /// instead.
+    /// The offset that a user program has stored for its next commit. Applications declared in a scenario do not store offsets, and
+    /// commit the consumer's current position.
     pub(super) stored: Option<StoredOffset>,
     /// The error that stopped the consumer from fetching the partition. The error is kept until the application receives it.
     pub(super) failure: Option<ErrorCode>,

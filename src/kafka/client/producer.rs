@@ -61,7 +61,7 @@ pub struct Producer {
     sends: u32,
     /// Whether the application is flushing, in which case batches do not wait for `linger.ms`.
     pub(super) is_flushing: bool,
-    /// The application state, which only a transactional producer uses.
+    /// The state of the application that makes transactional calls. Only a transactional producer uses this field.
     pub(super) application: TransactionalApplication,
 }
 
@@ -208,8 +208,8 @@ impl Producer {
             return Ok(());
         }
         let chosen = named.or(waiting.chosen).unwrap_or_else(|| self.choose_partition(waiting, partitions, cx));
-        // Remember the partition while the record waits for memory. Choosing a partition on every attempt would switch the sticky
-        // partition without appending a record.
+        // Keep the chosen partition while the record waits for buffer memory. If the producer chose again on every attempt, the
+        // sticky partition could change even though no record was appended.
         waiting.chosen = Some(chosen);
         let (partition, queue) = (TopicPartition::new(topic, chosen), QueueId::new(waiting.topic, chosen));
         let WaitingSend { send, record, timestamp, .. } = &*waiting;
@@ -322,7 +322,8 @@ impl Machine for Producer {
         // A consumer application calls its producer's transactional methods directly, so it needs no call queue.
         if self.is_transactional() && !self.sender.reports_completions() {
             self.make_calls(cx);
-            // A call that needs no request returns immediately, so continue with the next call.
+            // A transactional call that does not contact a broker returns immediately, so continue with the application's next
+            // call.
             while self.sender.take_returned().is_some() {
                 self.make_progress(cx);
                 self.make_calls(cx);

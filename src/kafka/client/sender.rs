@@ -127,7 +127,7 @@ impl Sender {
         }
     }
 
-    /// Configures the sender for a consumer's application, which needs the result of each send.
+    /// Configures the sender to write the output records of a consumer application and to report the result of each send.
     pub(super) fn of_application(self) -> Self {
         Self { connections: self.connections.for_writing(), completions: Some(Vec::new()), ..self }
     }
@@ -218,7 +218,7 @@ impl Sender {
         }
     }
 
-    /// Sets whether a send is waiting for memory. While a send is waiting, batches ignore `linger.ms`.
+    /// Sets whether a send is waiting for memory. While buffer memory is exhausted, the sender ignores `linger.ms`.
     pub(super) fn set_exhausted(&mut self, is_exhausted: bool, cx: &Context<'_>) {
         if self.accumulator.set_exhausted(is_exhausted) {
             self.update_all_readiness(cx);
@@ -256,8 +256,8 @@ impl Sender {
             ClientTimer::Delivery => self.expire(cx),
             ClientTimer::ProducerId => self.id_request = identity::ProducerIdRequest::Needed,
             ClientTimer::Call => self.time_out_call(cx),
-            // The other timers need no action here. `send_ready` refreshes metadata, the producer handles blocked sends, and only
-            // admin clients retry commands.
+            // The sender ignores the other timers. `send_ready` handles the metadata timer, the producer handles the timer for
+            // blocked sends, and only admin clients use the command retry timer.
             _ => {}
         }
     }
@@ -371,9 +371,9 @@ impl Sender {
         None
     }
 
-    /// Sends one Produce request that contains the first batch of each partition led by the broker. Batches that are still waiting
-    /// for `linger.ms` are included, because they need no extra request. Each request starts with a different partition, so that
-    /// `max.request.size` cannot starve any partition.
+    /// Sends one Produce request that contains the first batch of each partition led by the broker. The request also includes
+    /// batches whose `linger.ms` has not elapsed, because adding them costs no extra round trip. Each request starts with a
+    /// different partition, so that `max.request.size` cannot starve any partition.
     fn drain_to(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let count = (0..self.metadata.topic_count()).map(|topic| self.partition_count(topic)).sum::<u32>();
         let first = self.first_to_drain % count.max(1);

@@ -29,8 +29,8 @@ struct PartitionSequences {
     last_acknowledged: Option<Sequence>,
     /// The unfinished batches, in sequence order.
     open: Vec<BatchKey>,
-    /// The sequence number that follows an expired batch with an unknown outcome. New batches wait until the producer knows whether
-    /// there is a gap before this sequence number.
+    /// The first sequence number after a batch that expired and may or may not have been stored. New batches wait until the
+    /// producer knows whether there is a gap before this sequence number.
     unresolved: Option<Sequence>,
 }
 
@@ -58,7 +58,7 @@ impl PartitionSequences {
 pub(super) enum RetryRefusal {
     /// A broker rejected the batch.
     Refused,
-    /// The batch has used up the attempts that `retries` allows.
+    /// The batch has reached the retry limit set by `retries`.
     Exhausted,
     /// The batch exceeded `delivery.timeout.ms`.
     Expired,
@@ -191,7 +191,7 @@ impl Sequences {
         let was_sent_again = batch.attempts > u32::from(batch.is_in_flight);
         match how {
             // A transactional producer cannot bump its own epoch, so later batches take over the failed batch's sequence numbers.
-            // Otherwise the broker would reject those batches, and they must complete before the transaction can end.
+            // Without renumbering, the broker would reject the later batches, which must complete before the transaction can end.
             RetryRefusal::Refused if self.is_transactional => {
                 sequences.take_over(place.unwrap_or(sequences.open.len()), batch.record_count(), accumulator);
             }
@@ -203,13 +203,14 @@ impl Sequences {
                 let next = producer.base_sequence.plus(batch.record_count());
                 sequences.unresolved = Some(sequences.unresolved.map_or(next, |known| known.max(next)));
             }
-            // The broker may have stored the batch. The response to the next batch will show whether there is a gap.
+            // The broker may have stored the batch. The response to the next batch will show whether there is a gap in the sequence
+            // numbers.
             RetryRefusal::Expired | RetryRefusal::Exhausted => {}
         }
     }
 
-    /// Checks the partitions that have an expired batch with an unknown outcome. Once a partition's other batches have completed,
-    /// the producer can tell whether its sequence numbers have a gap.
+    /// Checks for sequence gaps in the partitions where a batch expired and may or may not have been stored. Once a partition's
+    /// other batches have completed, the producer can tell whether its sequence numbers have a gap.
     fn resolve(&mut self) {
         for (partition, sequences) in &mut self.partitions {
             if sequences.unresolved.is_none() || !sequences.open.is_empty() {
@@ -229,7 +230,7 @@ impl Sequences {
         let waited = self.partitions.values().any(|sequences| sequences.unresolved.is_some());
         self.resolve();
         let Some(identity) = self.identity.filter(|_| !self.broken.is_empty()) else { return waited };
-        // A producer epoch has 15 bits, and the producer needs a new ID once the epochs are exhausted.
+        // The producer epoch is limited to 15 bits, so the producer needs a new producer ID when the epoch reaches its maximum.
         if identity.epoch.0 >= i16::MAX.cast_unsigned() {
             self.identity = None;
             return true;

@@ -118,7 +118,8 @@ impl TransactionManager {
         self.rules == TransactionRules::Version2
     }
 
-    /// Applies a transactional call from the application. `offsets` is the argument of `sendOffsetsToTransaction`.
+    /// Updates the transaction state for a call from the application, such as `commitTransaction`. `offsets` is the argument of
+    /// `sendOffsetsToTransaction`.
     pub(super) fn call(&mut self, call: TransactionCall, offsets: Option<ConsumedOffsets>) -> CallResult {
         let may_end = call == TransactionCall::Abort && self.state == ProducerState::AbortableError;
         if let Some(code) = self.error.filter(|_| !may_end) {
@@ -199,7 +200,7 @@ impl TransactionManager {
         }
     }
 
-    /// Returns whether the transaction can end without a request because nothing was added to it.
+    /// Returns whether the transaction is empty and can therefore end without an EndTxn request.
     pub(super) fn ends_by_itself(&self, has_unfinished_records: bool) -> bool {
         let is_ending = matches!(self.state, ProducerState::Committing | ProducerState::Aborting);
         is_ending && !has_unfinished_records && self.next_request(false).is_none()
@@ -245,7 +246,8 @@ impl TransactionManager {
         (self.are_offsets_added, self.is_started) = (true, true);
     }
 
-    /// Marks the transaction as open on the coordinator, even though the request that opened it is now obsolete.
+    /// Notes that the coordinator has opened the transaction, even though the producer no longer needs the result of the request
+    /// that opened it.
     pub(super) fn note_started(&mut self) {
         self.is_started = true;
     }
@@ -254,8 +256,8 @@ impl TransactionManager {
         self.is_started = true;
     }
 
-    /// Moves the producer to an error state after a non-retriable request error or a failed send. Returns the call that fails as a
-    /// result.
+    /// Moves the producer to an error state after a non-retriable request error or a failed send. Returns the pending transactional
+    /// call that fails because of the error, if any.
     pub(super) fn fail(&mut self, code: ErrorCode) -> Option<TransactionCall> {
         let is_fatal = matches!(
             code,
@@ -281,7 +283,8 @@ impl TransactionManager {
     /// to recover from the gap.
     pub(super) fn note_failed_record(&mut self, code: ErrorCode, had_sequence: bool) -> Option<TransactionCall> {
         // A leader returns INVALID_TXN_STATE for a late batch. Treat the error as abortable, because only the coordinator knows
-        // whether the producer is fenced. The producer finds out on its next request (KIP-588).
+        // whether the producer is fenced. The producer learns whether it is fenced from its next request to the coordinator
+        // (KIP-588).
         let code = if code == ErrorCode::InvalidTxnState { ErrorCode::TransactionAbortable } else { code };
         // Kafka does not bump the epoch if the transaction is already ending (`TransactionManager.maybeTransitionToErrorState`). An
         // expired batch can then still arrive with the same epoch as the next transaction (KAFKA-14053).

@@ -9,7 +9,7 @@
 //!       └───────────── loses leadership ┴────────────────────────────────────────┘
 //! ```
 //!
-//! A controller keeps two metadata images. The *committed* image follows the committed log and exists on every controller. The
+//! A controller keeps two metadata images. Every controller has a *committed* image, which reflects only the committed records. The
 //! *written* image exists only on the active controller and also includes uncommitted decisions. The active controller bases each
 //! new decision on the written image. When a controller is deactivated, it discards the written image and the uncommitted changes
 //! in it. The discarded records may still be committed if the next leader has them.
@@ -163,12 +163,13 @@ impl Controller {
             return;
         }
         let because = cx.emit(ControllerFact::ControllerDeactivated { epoch });
-        // Uncommitted records may be lost. Any records that survive on the next leader are applied again from the log.
+        // Uncommitted records may be lost. If the next leader commits those records, this controller applies them again from the
+        // log.
         self.written = Arc::default();
         self.sessions = Sessions::new(self.setup.config.broker_session_timeout);
         self.tasks = Timers::default();
-        // The outcome of these requests is unknown. Each sender retries its request on the next active controller, whose log
-        // determines the outcome (`QuorumController.renounce`).
+        // The controller cannot know whether the pending requests will take effect. Each sender retries its request on the next
+        // active controller, whose log determines the outcome (`QuorumController.renounce`).
         for reply in mem::take(&mut self.pending).into_iter().filter_map(|pending| pending.reply) {
             cx.reply_released(reply.reply_to, reply.refusal, because);
         }
@@ -197,8 +198,8 @@ impl Controller {
     }
 
     /// Handles an increase in the high watermark. The active controller first emits the trace events for its decisions and persists
-    /// the offset that it has reached. The controller then sends the deferred responses and notifies the observers. Standby
-    /// controllers only apply the records.
+    /// the offset up to which events have been emitted. The controller then sends the deferred responses and notifies the
+    /// observers. A standby controller just applies the newly committed records to its image.
     fn publish(&mut self, commit: Commit, cx: &mut Context<'_>) {
         match self.role {
             Activation::Following => {
@@ -283,7 +284,7 @@ impl Controller {
         }
     }
 
-    /// Records that the events for all offsets below `end` have been emitted.
+    /// Notes that the trace events for all offsets below `end` have been emitted.
     fn note_emitted(&mut self, end: Offset, cx: &mut Context<'_>) {
         if end > self.emitted_end {
             self.emitted_end = end;
@@ -297,8 +298,8 @@ impl Controller {
     }
 }
 
-/// Emits the events of one decision and links each event to its cause. A broker or topic change causes a partition change, which in
-/// turn causes a leader election.
+/// Emits the events of one decision and links each event to its cause. In the trace, a broker or topic event is the cause of a
+/// partition change, and the partition change is the cause of a leader election.
 fn emit_facts(facts: Vec<ControllerFact>, trail: Trail, cx: &mut Context<'_>) {
     let (mut root, mut change) = (trail.cause, trail.cause);
     for fact in facts {

@@ -20,14 +20,14 @@ use tribunal_model::protocol::{ItemsDone, NamedPartition, Refusable, Response};
 /// The decision for one item of a request.
 #[derive(Debug)]
 pub(super) struct ItemDecision {
-    /// The name of the item, as an operator would write it.
+    /// The human-readable name of the request item, such as a topic or partition name.
     pub(super) name: String,
     /// The records to write, or the error code if the item was rejected.
     pub(super) result: Result<Vec<MetadataRecord>, ErrorCode>,
 }
 
 impl Controller {
-    /// Writes the records for all accepted items, and responds once those records are committed.
+    /// Writes the metadata records for all accepted items of an admin request, and responds once those records are committed.
     pub(super) fn write_items(
         &mut self,
         items: Vec<ItemDecision>,

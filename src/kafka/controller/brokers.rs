@@ -56,7 +56,8 @@ impl Handler<BrokerRegistrationRequest> for Controller {
 
 impl Handler<BrokerHeartbeatRequest> for Controller {
     fn handle(&mut self, request: BrokerHeartbeatRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        // Handle offline replicas first, so that the broker's next state is computed without them.
+        // Process the reported offline replicas first, so that they are already marked offline when the controller computes the
+        // broker's next state.
         let lost = decide_offline_replicas(&self.basis(), &request);
         self.write(lost, None, cx);
         match decide_heartbeat(&self.basis(), &self.sessions, &request) {
@@ -132,7 +133,7 @@ fn decide_registration(
 /// Marks replicas as offline when a heartbeat first reports that their disk has failed.
 fn decide_offline_replicas(basis: &Basis<'_>, request: &BrokerHeartbeatRequest) -> Vec<MetadataRecord> {
     let BrokerHeartbeatRequest { broker, epoch, ref offline_replicas, .. } = *request;
-    // Ignore a stale broker epoch, because such a heartbeat describes the disks of a process that has already exited.
+    // Ignore a heartbeat with a stale broker epoch, because it describes the disks of a process that has already exited.
     let Some(known) = basis.image.broker(broker).filter(|known| known.epoch == epoch) else { return Vec::new() };
     let is_new = |partition: &TopicPartition| !known.offline.contains(partition);
     let mut lost: Vec<TopicPartition> = offline_replicas.iter().copied().filter(is_new).collect();
@@ -183,8 +184,8 @@ fn decide_heartbeat(
     Ok((records, BrokerHeartbeatResponse { error: None, is_caught_up, is_fenced, should_shut_down }, next))
 }
 
-/// Returns whether a broker has applied its own registration record and can therefore be unfenced. Until then, the broker would act
-/// on metadata from before its restart.
+/// Returns whether a broker has applied its own registration record and can therefore be unfenced. A broker that has not applied
+/// that record would act on metadata from before its restart.
 fn has_caught_up(broker: &BrokerImage, metadata_end: Offset) -> bool {
     metadata_end.0 > broker.epoch.0
 }
@@ -227,7 +228,7 @@ fn decide_fencing(basis: &Basis<'_>, broker: BrokerId) -> Vec<MetadataRecord> {
 }
 
 /// Unfences a broker. A delayed heartbeat can arrive after the broker has shut down, so the controlled shutdown flag is preserved.
-/// The flag keeps the broker out of every ISR until it registers again.
+/// The controlled shutdown flag keeps the broker out of every ISR until the broker registers again.
 fn decide_unfencing(basis: &Basis<'_>, broker: BrokerId, present: &BrokerImage) -> Vec<MetadataRecord> {
     let in_controlled_shutdown = present.in_controlled_shutdown;
     let change = RegistrationChange { broker, epoch: present.epoch, fenced: false, in_controlled_shutdown };

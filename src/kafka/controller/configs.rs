@@ -96,7 +96,8 @@ fn validate_change(basis: &Basis<'_>, change: &ConfigChange) -> Result<(), Error
             }
             validate_server_key(basis, key, value.as_deref())
         }
-        // Eligible leader replicas depend on the cluster-wide value, so that value cannot be removed.
+        // The cluster-wide `min.insync.replicas` cannot be removed, because the controller needs it to compute eligible leader
+        // replicas.
         ConfigResource::Cluster if key == MIN_ISR && value.is_none() && basis.variants().elr.is_on() => {
             Err(ErrorCode::InvalidConfig)
         }

@@ -141,8 +141,8 @@ impl<'a> Electorate<'a> {
         let mut elr = elr::eligible(facts, target.isr, replicas, rule);
         // Run the election even for an ISR-only change, because the leader itself may have left the ISR.
         let (leader, is_unclean) = self.elect(partition, facts, &target, elr, election);
-        // Without eligible leader replicas, the last member stays in the ISR even if it is down. No other replica is known
-        // to have all committed records.
+        // If eligible leader replicas are disabled, the last ISR member stays in the ISR even if its broker is down. No other
+        // replica is known to have all committed records.
         let mut isr = Some(target.isr).filter(|isr| !isr.is_empty() || self.has_elr).unwrap_or(facts.isr);
         if let Some(elected) = leader.filter(|elected| Some(*elected) != facts.leader) {
             // The new leader was not in the ISR, so its log is now the only authoritative log.

@@ -54,7 +54,7 @@ pub(super) fn last_known(facts: &PartitionFacts, leader: NewLeader, isr: BrokerS
     if !is_on || has_leader {
         return BrokerSet::EMPTY;
     }
-    // When the partition loses its leader, remember that broker as the last known leader until a new leader is elected.
+    // When the partition becomes leaderless, keep its former leader as the last known leader until a new leader is elected.
     let lost = facts.leader.filter(|_| isr.is_empty()).map(|leader| BrokerSet::EMPTY.with(leader));
     let remembered = lost.unwrap_or(facts.last_known_elr);
     remembered.iter().filter(|broker| replicas.contains(*broker)).collect()
@@ -79,8 +79,8 @@ pub(super) fn decide_clearing(image: &MetadataImage) -> Option<Vec<MetadataRecor
 /// Clears the ELR and last known leader of every partition that is affected by a change to `min.insync.replicas`. A cluster-wide
 /// change affects all topics.
 ///
-/// A partition with an empty ISR is then left with no election candidate. Even after its replicas return, the partition has no
-/// leader until an operator requests an unclean election.
+/// Once its ELR is cleared, a partition with an empty ISR has no replica that can be elected. Even after its replicas return, the
+/// partition has no leader until an operator requests an unclean election.
 ///
 /// See Kafka's `ConfigurationControlManager.createClearElrRecordsAsNeeded`.
 pub(super) fn clear(image: &MetadataImage, changed: &[ConfigResource]) -> Vec<MetadataRecord> {

@@ -1,12 +1,13 @@
 //! Persists the offset up to which the controller's events have been emitted, so that no events are lost in a crash.
 //!
-//! A decision is written to disk before its events are emitted. If the controller crashed between those two steps, the cluster
-//! would act on a decision that is missing from the trace. To detect that gap, the controller stores the end offset of the emitted
-//! events in a file. The controller appends to that file after emitting a decision's events and before any other process learns of
-//! the decision. The file is never flushed, so the most recent events may be emitted again after a power failure. Such duplicates
-//! are harmless. Standby controllers also update the file, because the events are emitted before followers learn of a commit.
+//! The controller writes a decision to the metadata log before it emits the decision's trace events. If the controller crashed
+//! before emitting the events, the cluster would act on a decision that is missing from the trace. To detect missing events, the
+//! controller uses a file to store the log offset up to which events have been emitted. The controller appends to that file after
+//! emitting a decision's events and before any other process learns of the decision. The file is never flushed, so the most recent
+//! events may be emitted again after a power failure. Such duplicates are harmless. Standby controllers also update the file,
+//! because the events are emitted before followers learn of a commit.
 //!
-//! Kafka differs: Kafka has no trace, so it does not need this file.
+//! Kafka differs: Kafka does not emit trace events, so its controller has no equivalent file.
 
 use bytes::Bytes;
 

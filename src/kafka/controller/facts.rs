@@ -94,8 +94,8 @@ pub(super) fn facts_of(changes: &[AppliedChange], image: &MetadataImage) -> Vec<
     facts
 }
 
-/// The entity that a metadata change affects, such as a broker or a partition. After a crash, only the last change to each entity
-/// is reported again.
+/// The entity that a metadata change affects, such as a broker or a partition. After a crash, the controller re-emits events only
+/// for the last change to each entity.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum ChangeSubject {
     Registration(BrokerId),
@@ -159,7 +159,7 @@ fn created(topic: TopicId, image: &MetadataImage) -> Option<ControllerFact> {
 
 /// Returns an election event if the partition's leader changed or was lost. A leader epoch bump does not count as an election if
 /// its only cause is the removal of replicas. The election is clean if the new leader was in the ISR or ELR, or if it joined the
-/// ISR in the change that completed a reassignment. The loss of a leader is also reported as a clean election.
+/// ISR in the change that completed a reassignment. If the partition becomes leaderless, the event is also marked as clean.
 fn elected(partition: TopicPartition, before: &PartitionFacts, now: &PartitionFacts) -> Option<ControllerFact> {
     let was_safe = |leader| before.isr.union(before.elr).contains(leader) || is_move_done(before, now);
     let clean = now.leader.is_none_or(was_safe);

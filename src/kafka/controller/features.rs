@@ -4,14 +4,16 @@
 //! reproduce the behavior of older Kafka versions.
 //!
 //! The log of a new cluster starts with the configured level of each feature. Level *n* selects the *n*-th value of the
-//! corresponding variant, and level 0 is the oldest behavior. An operator can raise or lower a level while the cluster is running.
+//! corresponding variant, and level 0 is the oldest behavior. An operator can raise or lower a feature level while the cluster is
+//! running.
 //!
 //! Invariant: the data plane reads feature levels from the metadata image, never from a server's configuration.
 //!
 //! See KIP-584 and KIP-778, and Kafka's `FeatureControlManager` and `BootstrapMetadata`.
 //!
 //! Kafka differs: Kafka ties most of these behaviors to `metadata.version` and requires downgrades to be requested explicitly.
-//! Kafka brokers also report their supported levels. Simulated brokers do not need to, because they support every level.
+//! Kafka brokers also report the feature levels that they support. Simulated brokers support every feature level, so they do not
+//! report them.
 
 use super::admin::ItemDecision;
 use super::basis::Basis;
@@ -24,8 +26,8 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::protocol::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 
-/// The behavior variants that are implemented as cluster-wide feature levels. The other variants affect the metadata quorum or the
-/// disks and are configured per server.
+/// The behavior variants that are implemented as cluster-wide feature levels. Variants that are not feature levels affect the
+/// metadata quorum or the disks and are configured per server.
 const FEATURES: [&str; 6] = ["truncation", "epoch-fencing", "isr-join-rule", "hw-isr", "isr-eligibility", "elr"];
 
 impl Handler<UpdateFeaturesRequest> for Controller {

@@ -3,8 +3,8 @@
 //! In combined mode, the broker reads directly from the controller's log instead of fetching its own copy. Kafka's `SharedServer`
 //! likewise uses one `RaftManager` for both roles.
 //!
-//! Invariant: the delivered records are committed and continue exactly where the broker left off. If the log no longer contains the
-//! required records, the broker receives a snapshot instead.
+//! Invariant: the broker receives only committed records, starting at the first offset that it has not yet received. If the log no
+//! longer contains the required records, the broker receives a snapshot instead.
 
 use super::server::Controller;
 use crate::raft::Drained;

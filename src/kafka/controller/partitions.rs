@@ -70,8 +70,9 @@ fn decide_alter_partition(
             let election = electorate.usual_election(partition.topic);
             let change = electorate.change(partition, facts, WantedState { isr, ..WantedState::same(facts) }, election);
             let now = change.as_ref().map_or_else(|| state(facts), |change| state(&change.applied_to(facts)));
-            // The controller writes the valid ISR change but responds with an error. The error makes the former leader read the new
-            // metadata before it sends another proposal (`ReplicationControlManager.alterPartition`).
+            // If the ISR change removes the sender as leader, the controller still writes the change but responds with
+            // NEW_LEADER_ELECTED. The error makes the former leader read the new metadata before it sends another proposal
+            // (`ReplicationControlManager.alterPartition`).
             let is_deposed = change.is_some() && now.leader != Some(request.broker);
             changes.extend(change);
             if is_deposed { Err(ErrorCode::NewLeaderElected) } else { Ok(now) }

@@ -43,7 +43,7 @@ struct Rack {
     fenced: Stripe,
 }
 
-/// A circular list of brokers. The starting position advances by one broker for each new partition that uses the list.
+/// A circular list of brokers. Each time a new partition is placed on these brokers, the starting position advances by one broker.
 struct Stripe {
     brokers: Vec<BrokerId>,
     start: usize,
@@ -149,7 +149,7 @@ impl Stripe {
     }
 }
 
-/// Performs a Fisher-Yates shuffle. The order is unchanged when randomness is off.
+/// Performs a Fisher-Yates shuffle. If the simulation runs with randomness disabled, the elements keep their order.
 fn shuffle<T>(ring: &mut [T], choose: &mut dyn FnMut(Odds) -> u64) {
     for last in (1..ring.len()).rev() {
         let back = index_of(choose(Odds::one_of(last + 1)));

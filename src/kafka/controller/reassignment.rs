@@ -68,9 +68,9 @@ fn start_reassignment(basis: &Basis<'_>, facts: &PartitionFacts, wanted: &[Broke
     let adding: BrokerSet = target.iter().filter(|broker| !current.contains(*broker)).collect();
     let removing: BrokerSet = current.iter().filter(|broker| !target.contains(*broker)).collect();
     let replicas = wanted.iter().copied().chain(removing.iter()).collect();
-    // If an earlier request started the same reassignment, the new replicas are already in the assignment. The retry then has
-    // nothing to add. In that case, keep the previous `adding` list, as Kafka does, so that a cancellation can still identify the
-    // new replicas.
+    // If an earlier request started the same reassignment, the new replicas are already in the assignment. The repeated request
+    // then adds no replicas. Keep the previous `adding` list in that case, as Kafka does, so that a cancellation can still identify
+    // the new replicas.
     let unless_empty = |new: BrokerSet, old: BrokerSet| if new.is_empty() { old } else { new };
     let (adding, removing) = (unless_empty(adding, facts.adding), unless_empty(removing, facts.removing));
     Ok(WantedState { isr: facts.isr, replicas, adding, removing })

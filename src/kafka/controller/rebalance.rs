@@ -91,8 +91,8 @@ impl Controller {
                 // Despite the name `metadata.max.idle.interval.ms`, Kafka writes this record even when the controller is not idle.
                 ControllerTask::WriteNoOp => vec![MetadataRecord::NoOp],
             };
-            // Leave the remaining elections for another batch, because one batch for the whole cluster would delay all other
-            // decisions.
+            // Defer the remaining elections to the next round, because electing leaders for the whole cluster in one record batch
+            // would delay the controller's other work.
             let is_full = records.len() >= MAX_ELECTIONS_PER_ROUND;
             self.write(records, None, cx);
             if is_full {

@@ -83,7 +83,8 @@ impl Machine for Controller {
                 self.handle_raft_news(cx);
                 cx.exit();
             }
-            // A controller sends no requests to brokers or clients, and the remaining commands apply only to brokers and clients.
+            // A controller sends no requests to brokers or clients, so it has no responses to handle here. The remaining commands
+            // apply only to brokers and clients.
             Input::Message(Message::Response { .. } | Message::Disconnected { .. } | Message::Unconnected { .. }) => {}
             Input::Command(_) => {}
         }
@@ -120,7 +121,8 @@ impl Controller {
 
     pub(super) fn route(&mut self, from: ProcessId, reply_to: ReplyTo, request: Request, cx: &mut Context<'_>) {
         match request.responder() {
-            // Even a standby controller must unwrap an envelope, because the envelope may contain a quorum request.
+            // Even a standby controller must unwrap an Envelope request, because the forwarded request may be meant for the Raft
+            // layer.
             Responder::Controller if matches!(request, Request::Envelope(_)) => {
                 dispatch!(Controller: request => self.handle(request, reply_to, cx));
             }

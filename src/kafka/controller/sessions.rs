@@ -28,8 +28,8 @@ pub(super) struct Sessions {
 struct BrokerProgress {
     /// The end offset of the metadata that the broker has applied.
     metadata_end: Option<Offset>,
-    /// The end offset of the broker's controlled shutdown records. The broker may stop only after the other brokers have applied
-    /// those records.
+    /// The offset after the last metadata record written for the broker's controlled shutdown. The broker may stop only after the
+    /// other brokers have applied those records.
     shutdown_end: Option<Offset>,
 }
 
@@ -74,7 +74,8 @@ impl Sessions {
         })
     }
 
-    /// Removes and returns a broker whose session has expired. The broker's last heartbeat becomes the cause of subsequent events.
+    /// Removes and returns a broker whose session has expired. The trace records the broker's last heartbeat as the cause of the
+    /// events that follow.
     pub(super) fn pop_expired(&mut self, cx: &mut Context<'_>) -> Option<BrokerId> {
         let (broker, trail) = self.ends.pop_due(cx.mono())?;
         cx.resume(trail);

@@ -14,7 +14,7 @@ pub struct ControllerSetup {
     pub config: BrokerConfig,
     /// The configuration of a topic that has no overrides.
     pub topic_defaults: TopicConfig,
-    /// Selects between current and historical versions of Kafka's behavior. The variants determine the quorum's behavior and a new
-    /// cluster's feature levels.
+    /// Selects between current and historical versions of Kafka's behavior. These settings determine how the metadata quorum
+    /// behaves and which feature levels a new cluster starts with.
     pub variants: Variants,
 }

@@ -52,8 +52,8 @@ impl TryHandler<ListGroupsRequest> for GroupCoordinator {
         reply_to: ReplyTo,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
-        // Return an error while any partition is loading, because groups missing from an incomplete list would appear to be
-        // deleted.
+        // Return an error while any `__consumer_offsets` partition is loading, because the client would assume that the unlisted
+        // groups had been deleted.
         let is_loading = self.runtime.shards.values().any(|shard| shard.loading.is_some());
         let mut groups: Vec<_> =
             self.runtime.shards.values().filter(|_| !is_loading).flat_map(|shard| shard.list_groups()).collect();
@@ -91,8 +91,8 @@ impl TryHandler<DeleteGroupsRequest> for GroupCoordinator {
 }
 
 impl GroupCoordinator {
-    /// Describes a group that uses the given protocol. Returns GROUP_ID_NOT_FOUND if the group does not exist. As in Kafka, that
-    /// error is also returned if the group uses a different protocol. Errors from `shard_of` are propagated.
+    /// Describes a group that uses the given protocol. Returns GROUP_ID_NOT_FOUND if the group does not exist. As in Kafka,
+    /// GROUP_ID_NOT_FOUND is also returned if the group uses a different protocol. Errors from `shard_of` are propagated.
     fn describe(&mut self, id: &GroupId, kind: GroupKind, ctx: &CoordinatorContext<'_, '_>) -> Result<DescribedGroup, ErrorCode> {
         let shard_id = self.shard_of(id, ctx)?;
         let shard = self.shard_mut(shard_id);

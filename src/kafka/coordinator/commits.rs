@@ -178,8 +178,8 @@ impl GroupCoordinator {
             None => Err(ErrorCode::GroupIdNotFound),
             Some(Group::Classic(group)) => {
                 group.check_commit(&request.member, request.instance.as_ref(), request.epoch, rules)?;
-                // A commit counts as a heartbeat, except while the member is waiting for a JoinGroup or SyncGroup response. Other
-                // timeouts apply during that wait.
+                // A commit counts as a heartbeat, except while the member is waiting for a JoinGroup or SyncGroup response. While
+                // the member waits, the rebalance's timeouts apply instead of the session timeout.
                 if let Some(member) = group
                     .members()
                     .get(&request.member)

@@ -75,7 +75,7 @@ pub(super) enum AfterCommit {
 pub(super) struct Application {
     state: ApplicationState,
     records: VecDeque<PolledRecord>,
-    /// The input record that will be committed once its output record is acknowledged.
+    /// The input record whose offset will be committed once the corresponding output record is acknowledged.
     to_commit: Option<PolledRecord>,
     handed_over: VecDeque<PolledRecord>,
     is_worker_busy: bool,
@@ -89,8 +89,8 @@ pub(super) struct Application {
 }
 
 impl Application {
-    /// Creates an application that is ready to poll. The application emits an event for each processed record if it belongs to a
-    /// consumer group or has a non-default setup.
+    /// Creates an application that is ready to poll. If the consumer belongs to a group or the application has non-default
+    /// settings, the application emits an event for each record that it processes.
     pub(super) fn new(setup: &ApplicationSetup, has_group: bool) -> Self {
         Self {
             state: ApplicationState::Polling,
@@ -193,7 +193,7 @@ impl Consumer {
         }
     }
 
-    /// Finishes processing the current record. Returns whether the application must wait for the record's commit.
+    /// Finishes processing the current record. Returns whether the application must wait until the record's offset is committed.
     fn finish_record(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(mut record) = self.application.records.pop_front() else { return false };
         self.finish_or_write(&mut record, cx);

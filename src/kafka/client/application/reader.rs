@@ -83,7 +83,7 @@ impl Consumer {
         }
     }
 
-    /// Lets the application poll and write output until it is busy or has nothing left to do.
+    /// Polls for input records and writes output records until the application is busy or has no work left.
     fn poll_and_write(&mut self, cx: &mut Context<'_>) {
         self.poll_while_idle(cx);
         while self.write(cx) {
@@ -152,7 +152,7 @@ impl Consumer {
         }
     }
 
-    /// Sends all requests that are due. Returns whether doing so unblocked the application, so that it can poll again.
+    /// Sends all requests that are due. Returns `true` if the application was unblocked and can poll again.
     fn send_due(&mut self, cx: &mut Context<'_>) -> bool {
         if cx.is_exiting() {
             return false;

@@ -77,7 +77,8 @@ impl Consumer {
         self.writer.as_ref().is_some_and(|writer| !writer.unfinished.is_empty())
     }
 
-    /// Finishes an input record by sending its output record. If there is no output, reports the input record as processed.
+    /// Sends the output record that the application produced from an input record. If there is no output, reports the input record
+    /// as processed.
     pub(super) fn finish_or_write(&mut self, record: &mut PolledRecord, cx: &mut Context<'_>) {
         cx.resume(record.polled);
         let read = SourceRecord { partition: record.partition, offset: record.offset, digest: record.digest };

@@ -82,8 +82,8 @@ fn assign_rest(assigned: &mut [Vec<NamedPartition>], all: Vec<NamedPartition>, q
     let mut below_quota = of_size(|len, quota| len < quota);
     let mut at_quota = of_size(|len, quota| len == quota);
     for partition in all.into_iter().filter(|partition| kept.binary_search(partition).is_err()) {
-        // First assign partitions to the members that are below the quota. Otherwise too few partitions might remain to bring every
-        // member up to the quota.
+        // First assign partitions to the members that are below the quota. If other members received partitions first, too few
+        // might remain for every member to reach its quota.
         let receiver = below_quota.pop_front().or_else(|| at_quota.pop_front()).expect("the quotas add up to all partitions");
         let partitions = assigned.get_mut(receiver).expect("receivers are members");
         partitions.push(partition);

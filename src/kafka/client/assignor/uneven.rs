@@ -1,9 +1,10 @@
 //! The sticky assignment algorithm for members with different subscriptions.
 //!
 //! The algorithm treats assignment as a minimum-cost flow problem, in which partitions move between subscribers along chains of
-//! members. The graph has one node per member and an extra node that accounts for the load at both ends of a chain. A chain that
-//! improves the balance or reduces the number of moved partitions forms a negative-cost cycle in this graph. The algorithm moves
-//! partitions along negative-cost cycles until no such cycle remains, at which point the assignment is optimal.
+//! members. The flow graph has one node per member, plus one extra node. The edges of the extra node represent the load changes of
+//! the first and last member in a chain. A chain that improves the balance or reduces the number of moved partitions forms a
+//! negative-cost cycle in this graph. The algorithm moves partitions along negative-cost cycles until no such cycle remains, at
+//! which point the assignment is optimal.
 //!
 //! Invariant: the result minimizes the sum of squared member loads. Among equally balanced assignments, the result moves the fewest
 //! partitions away from their previous owners.
@@ -25,7 +26,8 @@ struct MovablePartition {
     holder: usize,
 }
 
-/// A graph edge that moves the partition `item` from one member to another. Edges to and from the extra node move no partition.
+/// A graph edge that moves the partition `item` from one member to another. An edge that only represents a change in a member's
+/// load does not move a partition.
 #[derive(Clone, Copy)]
 struct MoveEdge {
     from: usize,
@@ -70,7 +72,7 @@ fn initial_assignment(members: &[AssignorMember], all: Vec<NamedPartition>, owne
             None => free.push((subscribers, partition)),
         }
     }
-    // Assign the partitions with the fewest subscribers first, because the remaining partitions have more alternatives.
+    // Assign the partitions with the fewest subscribers first, because they have the fewest possible owners.
     free.sort_by_key(|(subscribers, _)| subscribers.len());
     for (subscribers, partition) in free {
         let least = subscribers.iter().copied().min_by_key(|index| loads.get(*index).copied());
@@ -85,7 +87,8 @@ fn add_load(loads: &mut [u32], index: usize) {
     *loads.get_mut(index).expect("the index refers to a member") += 1;
 }
 
-/// Returns the cheapest edge between each pair of members, plus the edges that account for member loads.
+/// Returns the graph's edges: the cheapest partition move between each pair of members, and the edges that represent the cost of
+/// changing each member's load.
 fn edges(items: &[MovablePartition], members: usize) -> Vec<MoveEdge> {
     let mut cheapest: BTreeMap<(usize, usize), MoveEdge> = BTreeMap::new();
     let mut loads = vec![0_u32; members];
@@ -102,7 +105,7 @@ fn edges(items: &[MovablePartition], members: usize) -> Vec<MoveEdge> {
             }
         }
     }
-    // Balance has priority over stickiness, so the weight of an imbalance exceeds the cost of moving every partition.
+    // An even assignment matters more than stickiness, so any imbalance must cost more than moving all of the partitions.
     let weight = i64::try_from(items.len()).expect("the partition count fits in an i64") + 1;
     let counted = loads.into_iter().enumerate().flat_map(|(index, size)| {
         let size = i64::from(size);

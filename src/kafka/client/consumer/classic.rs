@@ -55,8 +55,8 @@ impl KafkaConsumer {
     fn join(&mut self, cx: &mut Context<'_>) {
         let is_backing_off = self.timers.due(&ClientTimer::Group(GroupTimer::Rejoin)).is_some();
         let is_reachable = self.group.as_ref().is_some_and(|group| group.reachable().is_some());
-        // A pattern subscription can only be resolved with metadata fetched after subscribing. A member that joined without that
-        // metadata would have to rejoin immediately.
+        // A pattern subscription can only be resolved with metadata fetched after subscribing. A member that joined before it knew
+        // the matching topics would have to rejoin immediately.
         if is_backing_off || !is_reachable || !self.knows_subscribed_topics() || !self.prepare_to_join(cx) {
             return;
         }

@@ -16,7 +16,8 @@ use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::protocol::NamedPartition;
 
 impl KafkaConsumer {
-    /// Executes a call from the application. The application handles the commit and close commands itself.
+    /// Executes a call from the application. The commit and close commands are handled by the calling application, not by this
+    /// method.
     pub(in crate::client) fn handle_command(&mut self, command: ConsumerCommand, cx: &mut Context<'_>) {
         match command {
             ConsumerCommand::Subscribe(topics) => self.subscribe(topics, cx),

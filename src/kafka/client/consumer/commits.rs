@@ -134,7 +134,8 @@ impl KafkaConsumer {
         if !self.auto_commits() || self.timers.due(&timer).is_some() {
             return;
         }
-        // The coordinator would reject a commit during a rebalance. The member already commits before it revokes partitions.
+        // The coordinator would reject a commit during a rebalance. Skipping the auto-commit is safe, because the member commits
+        // its offsets before it revokes partitions.
         if self.may_commit().is_ok() {
             self.commit_positions(CommitWaiter::AutoCommit, cx);
         }
@@ -479,7 +480,7 @@ impl KafkaConsumer {
             CommitWaiter::AutoCommit if code.is_some_and(ErrorCode::is_retriable) => {
                 self.schedule_auto_commit_in(self.setup.config.retry_backoff, cx);
             }
-            // A pending revocation checks the result of its commit during the next poll.
+            // If a revocation is waiting for this commit, the consumer checks the commit's result during the next poll.
             CommitWaiter::Async | CommitWaiter::AutoCommit | CommitWaiter::Member => {}
         }
     }

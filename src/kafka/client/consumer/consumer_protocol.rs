@@ -47,7 +47,7 @@ impl KafkaConsumer {
             }
             MembershipState::Failed => self.release_all(RemovalReason::Lost, cx),
             // The last heartbeat did not report the newly assigned partitions as owned, so the coordinator may have reassigned
-            // them. Wait for the next heartbeat response before adding those partitions.
+            // them. Wait for the next heartbeat response before taking ownership of the new partitions.
             MembershipState::Reconciling if member.awaits_target => {}
             MembershipState::Reconciling => self.reconcile(cx),
             MembershipState::Unsubscribed | MembershipState::Joining | MembershipState::Acknowledging | MembershipState::Stable => {

@@ -94,7 +94,8 @@ pub(super) struct KafkaConsumer {
     commits: Commits,
     /// A JoinGroup or SyncGroup response that arrived while the application was busy.
     deferred_response: Option<(BrokerId, GroupRequest, Box<Response>)>,
-    /// Whether the application is doing something other than polling. The application must keep this flag up to date.
+    /// Whether the application is busy with work other than polling. The application is responsible for updating
+    /// `is_application_busy`.
     pub(super) is_application_busy: bool,
     /// Whether the application relies on `enable.auto.commit` for its commits.
     pub(super) commits_by_itself: bool,

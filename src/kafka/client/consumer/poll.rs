@@ -28,7 +28,7 @@ pub(in crate::client) struct PolledPartition {
     pub(in crate::client) poll: Arc<PollFacts>,
     /// The record values and headers, or an empty list if the application does not need them.
     pub(in crate::client) bodies: Vec<RecordBody>,
-    /// The poll event. The trace lists this event as the cause when the application processes the records.
+    /// The poll event. The trace links the processing of these records to the poll that returned them.
     pub(in crate::client) polled: Trail,
 }
 
@@ -114,8 +114,8 @@ struct TakenRecords {
     arrived: Trail,
 }
 
-/// Takes up to `max` records from a partition's buffer and advances the position. An emptied buffer is kept, because the consumer
-/// may still need to report a corrupt batch that follows the buffered records.
+/// Takes up to `max` records from a partition's buffer and advances the position. The buffer is kept even after its last record is
+/// taken, because the consumer may still need to report that the next batch is corrupt.
 fn take_records(assigned: &mut AssignedPartition, max: usize) -> Option<TakenRecords> {
     let partition = assigned.partition.expect("a partition is fetched only after its topic is known");
     let buffer = assigned.buffer.as_mut()?;

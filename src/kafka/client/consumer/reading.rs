@@ -210,8 +210,8 @@ impl KafkaConsumer {
         if code != ErrorCode::UnknownLeaderEpoch {
             assigned.preferred = None;
         }
-        // In Kafka, every poll throws an exception while the permission is missing. The position does not change, so consumption
-        // resumes once the permission is granted.
+        // In Kafka, every poll throws an exception as long as the consumer is not authorized to read the topic. The position does
+        // not change, so consumption resumes once the permission is granted.
         if code == ErrorCode::TopicAuthorizationFailed {
             if assigned.refusals == 0 {
                 assigned.report(code, cx);

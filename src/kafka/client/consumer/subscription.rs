@@ -213,7 +213,7 @@ impl KafkaConsumer {
     pub(super) fn handle_poll_overdue(&mut self, cx: &mut Context<'_>) {
         let Some(group) = self.group.as_ref().filter(|_| self.is_subscribed()) else { return };
         // Under the consumer protocol, the background thread sleeps between heartbeats, so it detects the timeout only at the next
-        // heartbeat. Under the classic protocol, the heartbeat thread checks every `retry.backoff.ms`.
+        // heartbeat. Under the classic protocol, the heartbeat thread checks for a poll timeout every `retry.backoff.ms`.
         let next_heartbeat = self.timers.due(&ClientTimer::Group(GroupTimer::Heartbeat)).filter(|at| *at > cx.mono());
         if let (ProtocolMember::Consumer(_), Some(at)) = (&group.member, next_heartbeat) {
             self.timers.set(ClientTimer::Group(GroupTimer::PollInterval), at, cx.trail());

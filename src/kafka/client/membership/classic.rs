@@ -157,7 +157,7 @@ impl ClassicMembership {
     ) -> JoinGroupRequest {
         self.state = JoinState::Joining;
         self.needs_rejoin = false;
-        // Only the group leader watches the assigned topics, and the next rebalance may elect a different leader.
+        // Only the group leader monitors the metadata of the assigned topics, and the next rebalance may elect a different leader.
         self.assigned_topics = None;
         self.joined_topics = topics.to_vec();
         let rack = config.client_rack.as_ref().map(|rack| rack.as_ref().clone());
@@ -285,8 +285,8 @@ impl ClassicMembership {
         }
     }
 
-    /// Handles an error for a request that was sent with the member ID and generation in `sent`. The error is ignored if that
-    /// identity is no longer current.
+    /// Handles an error for a request that was sent with the member ID and generation in `sent`. The error is ignored if the member
+    /// ID or generation has changed since the request was sent.
     pub(in crate::client) fn refuse_member(&mut self, sent: &MemberEpoch, code: ErrorCode) -> Consequence {
         if *sent != self.member_epoch() || !self.is_alive() {
             return Consequence::None;

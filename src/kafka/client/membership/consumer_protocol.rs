@@ -61,8 +61,8 @@ pub(in crate::client) enum MembershipState {
     Failed,
 }
 
-/// The values that were sent in earlier heartbeats. The member uses these values to omit unchanged fields (Kafka's
-/// `HeartbeatState.SentFields`).
+/// The values that were sent in earlier heartbeats. The member omits a field from the next heartbeat if its value has not changed
+/// (Kafka's `HeartbeatState.SentFields`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct SentFields {
     topics: Option<Vec<String>>,
@@ -79,8 +79,8 @@ pub(in crate::client) struct ConsumerMember {
     pub(in crate::client) epoch: i32,
     pub(in crate::client) target: Vec<TopicPartition>,
     pub(in crate::client) is_heartbeat_in_flight: bool,
-    /// Whether the member sent a heartbeat while it owned only part of its target assignment. If so, the member must wait for the
-    /// next response to learn which partitions it may still add.
+    /// Whether the member sent a heartbeat while it owned only part of its target assignment. Such a member must wait for the next
+    /// heartbeat response to learn which of the remaining partitions are still assigned to it.
     pub(in crate::client) awaits_target: bool,
     /// The commit that must complete before partitions are revoked.
     pub(in crate::client) last_commit: Option<CommitId>,
@@ -188,12 +188,14 @@ impl ConsumerMember {
         }
         if let Some(owned) = &request.owned {
             self.sent_fields.owned = Some(owned.clone());
-            // To maintain the module's invariant, any partition added after this heartbeat must come from a later response.
+            // The coordinator may reassign any partition that this heartbeat does not list as owned, so the member must wait for a
+            // new response before it takes ownership of more partitions.
             self.awaits_target = !owns_target;
         }
         self.is_heartbeat_in_flight = true;
         if self.state == MembershipState::Acknowledging {
-            // More partitions may have been resolved or assigned since the last reconciliation (`onHeartbeatRequestGenerated`).
+            // Since the last reconciliation, the member may have been assigned more partitions or learned the names of more
+            // assigned topics (`onHeartbeatRequestGenerated`).
             self.state = if owns_target { MembershipState::Stable } else { MembershipState::Reconciling };
         }
         request

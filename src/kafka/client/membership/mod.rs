@@ -5,8 +5,8 @@
 //! members rejoin and one of them, the group leader, computes the assignment. In the [`consumer_protocol`] (KIP-848), the
 //! coordinator computes the assignment and each member converges on its target assignment independently.
 //!
-//! This module holds the member's state and builds its requests. The files `consumer/{classic,consumer_protocol}` apply the
-//! resulting changes to the rest of the consumer.
+//! This module holds the member's state and builds its requests. The modules `consumer::classic` and `consumer::consumer_protocol`
+//! update the rest of the consumer when the membership changes.
 //!
 //! Invariant: a consumer has at most one membership request in flight.
 //!
@@ -86,8 +86,8 @@ pub(super) struct JoinedGroup {
     pub(super) connections: Connections<GroupRequest>,
     /// The member state, which is used only while the consumer is subscribed.
     pub(super) member: ProtocolMember,
-    /// The member ID and epoch from the last successful join (Kafka's `groupMetadata`). Transactions keep using these values after
-    /// the membership is lost, so that the coordinator rejects their offset commits.
+    /// The member ID and epoch from the last successful join (Kafka's `groupMetadata`). After the consumer loses its membership,
+    /// transactional offset commits still use this stale ID and epoch, so that the coordinator rejects them.
     pub(super) joined: Option<MemberEpoch>,
     /// The number of consecutive OffsetFetch failures.
     pub(super) fetch_failures: u32,

@@ -63,7 +63,7 @@ impl Sender {
         let Some(transactions) = &mut self.transactions else { return false };
         let id = transactions.manager.id.clone();
         let called = transactions.manager.call(call, offsets);
-        // Do not emit a transaction event for a `send` call, which has a separate event.
+        // Do not emit a transaction event for a `send` call, because sends are reported by a different event.
         if call != TransactionCall::Send && !matches!(called, CallResult::Illegal(_)) {
             cx.emit(ClientFact::TransactionCalled { id: id.clone(), call });
         }

@@ -25,7 +25,7 @@ use tribunal_model::time::Instant;
 struct AwaitedCommit {
     /// The ID that the consumer assigned to the commit.
     commit: CommitId,
-    /// The ID of the service's call.
+    /// The ID of the user program's commit call.
     number: u32,
     offsets: Vec<(NamedPartition, Offset)>,
 }

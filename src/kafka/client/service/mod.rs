@@ -1,9 +1,9 @@
 //! The Kafka clients of a service. A service is a user program that runs inside the simulation and can open any number of
 //! producers, consumers and admin clients.
 //!
-//! The program itself runs outside this state machine. The program's calls are inputs to the state machine, and the replies are its
-//! outputs. If the process crashes, the clients, the program and any replies from the current step are lost. Each client has
-//! separate connections, so that no request waits behind another client's long poll.
+//! The user program runs outside the state machine that hosts its clients. The program's calls are inputs to the state machine, and
+//! the replies are its outputs. If the process crashes, the clients, the program and any replies from the current step are lost.
+//! Each client has separate connections, so that no request waits behind another client's long poll.
 //!
 //! Invariant: each call receives at most one reply, and only in the process incarnation that made the call.
 //!

@@ -85,8 +85,8 @@ impl Judge<'_> {
             return Verdict::Refused(request.refused(code));
         }
         let refused = self.split_partitions(request).or_else(|| self.split_names(request));
-        // The handler must run even if every item is denied, because these responses also contain other data, such as the broker
-        // list or a group-level error.
+        // For Metadata, OffsetFetch and OffsetDelete, the handler must run even if every item is denied, because the response also
+        // contains other data, such as the broker list or a group-level error.
         let is_asked_anyway = matches!(request, Request::Metadata(_) | Request::OffsetFetch(_) | Request::OffsetDelete(_));
         match refused {
             Some(refused) if !is_asked_anyway && !refused.are_allowed.contains(&true) => Verdict::Refused(refused.answer),
@@ -106,8 +106,8 @@ impl Judge<'_> {
         if self.may(operation, kind, name) { Ok(()) } else { Err(kind.refusal()) }
     }
 
-    /// Checks a permission by topic ID. Let an unknown ID through, because it reveals nothing. The handler reports the ID as
-    /// unknown.
+    /// Checks a permission by topic ID. An unknown topic ID passes the check, because the response cannot reveal anything about a
+    /// topic. The request handler then returns an error for the unknown topic ID.
     fn may_by_id(&mut self, operation: Operation, partition: TopicPartition) -> bool {
         let image = self.image;
         image.topic(partition.topic).is_none_or(|topic| self.may(operation, Topic, &topic.name))
@@ -117,8 +117,8 @@ impl Judge<'_> {
         self.rights.may_on_cluster(Create) || self.may(Create, Topic, topic)
     }
 
-    /// Checks the permissions that apply to the request as a whole. The match has no wildcard arm, so every new API must declare
-    /// its permissions.
+    /// Checks the permissions that apply to the request as a whole. The `match` has no wildcard arm, so the compiler requires a
+    /// permission check for every new API.
     fn judge_whole(&mut self, request: &Request) -> Result<(), ErrorCode> {
         match request {
             Request::Produce(produce) => {

@@ -37,7 +37,7 @@ pub enum Change {
     /// The topic was deleted.
     TopicDeleted {
         topic: TopicId,
-        /// The number of partitions that the topic had.
+        /// The partition count of the deleted topic.
         partitions: u32,
     },
     PartitionCreated(TopicPartition, Arc<PartitionFacts>),
@@ -51,13 +51,13 @@ pub enum Change {
     /// The level of the named feature changed.
     FeatureChanged(String),
     /// All producer IDs below `next` have been allocated. The `broker` field identifies the broker that received the latest block
-    /// of IDs. The field is 0 if that broker is no longer known.
+    /// of IDs. `broker` is 0 if the recipient of the block is no longer known.
     ProducerIdsAllocated {
         broker: BrokerId,
         /// The first producer ID of the next block.
         next: ProducerId,
     },
-    /// An ACL was created or deleted by the record just before offset `end`.
+    /// An ACL was created or deleted. `end` is the offset after the metadata record that made the change.
     AclChanged {
         acl: Arc<Acl>,
         is_created: bool,

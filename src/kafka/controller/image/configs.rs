@@ -57,7 +57,7 @@ impl MetadataImage {
     pub fn broker_config(&self, broker: BrokerId, file: &BrokerConfig) -> BrokerConfig {
         let mut config = file.clone();
         for (key, (value, _)) in self.dynamic_config(broker) {
-            // Ignore errors, because unmodeled keys and topic defaults are not part of the broker configuration.
+            // Ignore errors, because `set` rejects topic defaults and keys that the simulator does not model.
             let _ = config.set(key, value);
         }
         config
@@ -95,8 +95,8 @@ impl TopicImage {
     }
 }
 
-/// Sets a topic default from the corresponding server setting. For example, `log.roll.hours` sets `segment.ms`. Server settings
-/// that are not topic defaults are ignored. Returns an error if the value is invalid for the key.
+/// Sets a topic default from the corresponding server setting. For example, `log.roll.hours` sets `segment.ms`. A server setting is
+/// ignored if it has no corresponding topic setting. Returns an error if the value is invalid for the key.
 pub(in crate::controller) fn set_topic_default(config: &mut TopicConfig, key: &str, value: &str) -> Result<(), ConfigError> {
     let Lookup::TopicDefault(synonym) = Owner::Broker.lookup(key) else { return Ok(()) };
     let scaled = value.parse::<u64>().ok().filter(|_| synonym.factor > 1).map(|units| units.saturating_mul(synonym.factor));

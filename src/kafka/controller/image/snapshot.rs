@@ -86,8 +86,8 @@ impl MetadataImage {
         records
     }
 
-    /// Returns the changes from the `old` image to this image, in an order that could have occurred in the log. A server needs
-    /// these changes when it loads a snapshot instead of replaying the intervening records.
+    /// Returns the changes from the `old` image to this image, in an order in which the controller could have written them to the
+    /// metadata log. A server needs these changes when it loads a snapshot instead of replaying the intervening records.
     #[must_use]
     pub fn changes_since(&self, old: &Self) -> Vec<Change> {
         let mut changes = Vec::new();

@@ -5,8 +5,8 @@
 //! decode the records and apply them in order to build their metadata images. The quorum's control records, such as LeaderChange,
 //! never reach this module (see [`crate::raft`]).
 //!
-//! Invariant: [`MetadataRecord::decode`] is the exact inverse of [`MetadataRecord::encode`]. Decoding any other input returns a
-//! [`StorageError`] and never panics.
+//! Invariant: [`MetadataRecord::decode`] is the exact inverse of [`MetadataRecord::encode`]. Decoding bytes that are not a valid
+//! record returns a [`StorageError`] and never panics.
 //!
 //! Kafka differs: Kafka encodes metadata records as generated messages with flexible versions, whereas the simulator uses a compact
 //! format with a version and a type tag. The simulator also stores a new topic's configuration in the topic record, and lists
@@ -51,8 +51,8 @@ pub enum MetadataRecord {
     ProducerIds(ProducerIdsRecord),
     /// A broker reported that some of its replicas are in a failed log directory.
     OfflineReplicas(OfflineReplicasRecord),
-    /// All topic IDs below this ID have been used. This record appears only in snapshots. In the log, the topic records provide the
-    /// same information.
+    /// All topic IDs below this ID have been used. This record appears only in snapshots. In the metadata log, the topic records
+    /// show which IDs have been used.
     TopicIdsGiven(TopicId),
     /// An ACL was created (`true`) or deleted (`false`).
     Acl(Arc<Acl>, bool),

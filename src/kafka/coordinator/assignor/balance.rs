@@ -2,8 +2,8 @@
 //!
 //! The computation is a minimum-cost flow problem in which each unit of flow assigns one partition of a topic to a member. The
 //! primary cost is the sum of the squared member loads. This sum is lowest when the loads are as even as the subscriptions allow.
-//! The secondary cost is 1 for each partition that leaves its previous owner. The algorithm repeatedly moves partitions around a
-//! cycle, until no cycle reduces the cost.
+//! The secondary cost is 1 for each partition that leaves its previous owner. The algorithm repeatedly finds a negative-cost cycle
+//! in the flow graph and moves partitions along it, until no such cycle remains.
 //!
 //! Invariant: once no such cycle remains, the assignment is optimally balanced, and no equally balanced assignment moves fewer
 //! partitions. If the search stops early at [`WORK_MAX`], the result is still valid and cannot be improved by moving a single
@@ -19,7 +19,8 @@ use tribunal_model::ids::{TopicId, TopicPartition};
 
 /// The maximum number of graph edges to examine for one assignment. No group of up to 100 members reaches this limit.
 const WORK_MAX: usize = 10_000_000;
-/// The cost weight of imbalance. The weight exceeds the combined cost of all partition moves, so balance always takes priority.
+/// The factor by which the cost of an uneven assignment is multiplied. The factor exceeds the combined cost of all partition moves,
+/// so balance always takes priority.
 const BALANCE: i64 = 1 << 24;
 
 /// Returns each member's partition count per topic, in the member order of `spec`. `owned` lists the partitions that each member
@@ -107,8 +108,8 @@ impl Flow {
     fn assign_free(&mut self) {
         let mut topics = std::mem::take(&mut self.topics);
         let mut order: Vec<&mut (TopicId, Vec<usize>, u32)> = topics.iter_mut().collect();
-        // Assign the topics with the fewest subscribers first. Otherwise those subscribers might already be loaded with partitions
-        // that other members could have taken.
+        // Assign the topics with the fewest subscribers first. If such a topic came last, its few subscribers might already hold
+        // many partitions that other members could have taken.
         order.sort_by_key(|(_, pairs, _)| pairs.len());
         for (_, pairs, free) in order {
             for _ in 0..std::mem::take(free) {
@@ -170,8 +171,8 @@ impl Flow {
     }
 }
 
-/// An edge of the residual graph, along which one partition can move. `Gives` and `Gets` hold a pair index, while `Gains` and
-/// `Loses` hold a member index.
+/// An edge of the residual graph, along which one partition can move. `Gives` and `Gets` hold the index of a member-topic pair,
+/// while `Gains` and `Loses` hold the index of a member.
 #[derive(Clone, Copy)]
 enum ResidualEdge {
     /// An edge from a member to a topic: the member releases a partition.
@@ -201,8 +202,8 @@ impl<'a> Search<'a> {
         loop {
             let mut has_relaxed = false;
             for (index, pair) in self.flow.pairs.iter().enumerate() {
-                // Releasing a previously owned partition counts as a move and costs 1. Taking the partition back undoes that move
-                // and costs -1.
+                // Releasing a previously owned partition counts as a move and costs 1. Returning a partition to its previous owner
+                // undoes a move and costs -1.
                 if pair.count > 0 {
                     has_relaxed |= self.relax(ResidualEdge::Gives(index), i64::from(pair.count <= pair.owned));
                 }

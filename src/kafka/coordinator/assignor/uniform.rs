@@ -96,8 +96,8 @@ fn assign_equally(mut owned: Vec<Vec<TopicPartition>>, mut free: Free) -> Vec<Ve
     owned
 }
 
-/// Converts per-topic counts into concrete partitions. Each member keeps its existing partitions up to its count, and unassigned
-/// partitions make up the difference.
+/// Assigns specific partitions, given the number that each member should receive from each topic. A member keeps as many of its
+/// existing partitions as that number allows, and receives unassigned partitions if it needs more.
 fn assign_by_counts(
     owned: Vec<Vec<TopicPartition>>,
     counts: &[SortedMap<TopicId, u32>],

@@ -217,7 +217,8 @@ impl ClassicGroup {
     fn reply_joined(&self, reply_to: ReplyTo, id: &MemberId, out: &mut ClassicOutcome) {
         let is_leader = self.leader.as_ref() == Some(id);
         let mut answer = self.join_response(id, is_leader);
-        // The leader keeps its role but must not compute a new assignment, because the group is not rebalancing (KIP-814).
+        // The group leader remains the leader but must not compute a new assignment, because the group is not rebalancing
+        // (KIP-814).
         answer.skip_assignment = is_leader && self.state == GroupState::Stable;
         out.replies.push((reply_to, answer.into()));
     }
@@ -277,8 +278,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Completes the join phase if all members have joined, even during the initial delay. As in Kafka, the coordinator makes this
-    /// check after a member times out.
+    /// Completes the join phase if all members have joined, even during the initial delay. As in Kafka, the coordinator tries to
+    /// complete the join phase after a member times out.
     pub(super) fn complete_join_if_all_joined(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         let is_preparing = self.state == GroupState::PreparingRebalance;
         let have_all_joined = self.members.values().all(|member| member.awaiting_join.is_some());
