@@ -3,8 +3,8 @@
 //! The closures run in order on a single thread, and only while the runtime is waiting for them. As a result, all closures finish
 //! before simulated time advances, and they always wake their tasks in the same order.
 //!
-//! Invariant: while async tasks are running, the blocking thread waits at a *gate*. A gate is a numbered barrier closure that
-//! blocks until the runtime opens it.
+//! Invariant: while async tasks are running, the blocking thread waits at a *gate*. A gate is a numbered closure that acts as a
+//! barrier: it blocks the thread until the runtime opens the gate.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
@@ -18,9 +18,9 @@ struct Gates {
 
 #[derive(Debug, Default)]
 struct GateState {
-    /// The number of the latest barrier that the blocking thread has reached.
+    /// The sequence number of the latest barrier that the blocking thread has reached.
     reached: u64,
-    /// The number of the latest open barrier. All earlier barriers are open too.
+    /// The sequence number of the most recently opened barrier. All barriers with lower numbers are also open.
     open: u64,
 }
 
@@ -52,12 +52,13 @@ impl Gates {
 #[derive(Debug, Default)]
 pub(super) struct Closures {
     gates: Arc<Gates>,
-    /// The number of the barrier at which the blocking thread is waiting.
+    /// The sequence number of the barrier at which the blocking thread is waiting.
     gate: u64,
 }
 
 impl Closures {
-    /// Queues the first barrier closure on the blocking thread. The runtime must have exactly one blocking thread.
+    /// Queues the first gate (a closure that acts as a barrier) on tokio's blocking thread. The runtime must have exactly one
+    /// blocking thread.
     pub(super) fn begin(runtime: &Runtime) -> Self {
         let mut closures = Self::default();
         closures.add_gate(runtime);

@@ -4,7 +4,7 @@
 //! The simulator and all service code share one thread inside a madsim runtime, which makes the system clock and random numbers
 //! deterministic. Checks run on the caller's thread.
 //!
-//! Invariant: a service runs only when its clock reaches a whole millisecond or when one of its clients returns a reply. A service
+//! Invariant: a service runs only at millisecond boundaries on its clock, or when one of its clients returns a reply. A service
 //! never runs while its process is paused or down.
 
 use std::rc::Rc;
@@ -395,7 +395,7 @@ impl Host {
             if stop == Stop::Over || !is_alive {
                 return Err(Gone);
             }
-            // A paused process cannot notice that its timeout has expired.
+            // The timeout does not fire while the process is paused.
             let is_paused = locked(&self.world).is_paused(slot.process);
             if stop == Stop::Reached && !is_paused {
                 break None;

@@ -1,7 +1,8 @@
 //! One incarnation of a service: a single-threaded tokio runtime whose clock advances only when the host moves it.
 //!
-//! Tokio does not expose the deadline of its next timer. However, timers fire only at whole milliseconds after the runtime starts.
-//! The host therefore drives the runtime once per millisecond, and also whenever one of the service's clients returns a reply.
+//! Tokio does not expose the deadline of its next timer. However, tokio's timers fire only at millisecond boundaries, measured from
+//! the start of the runtime. The host therefore drives the runtime once per millisecond, and also whenever one of the service's
+//! clients returns a reply.
 //!
 //! Invariant: the runtime runs until no task can make progress, and its clock does not advance during that time.
 
@@ -147,7 +148,7 @@ impl Life {
         }
     }
 
-    /// Moves the service's future out of the [`Runnable`] and stores it again after the service has run.
+    /// Takes the service's future back from the [`Runnable`] after the service has run.
     pub(super) fn keep(&mut self, ran: Runnable) {
         self.program = ran.program;
         #[cfg(tokio_unstable)]
@@ -208,8 +209,8 @@ impl Runnable {
         true
     }
 
-    /// Always returns `false`, because queued closures cannot be counted without tokio's unstable metrics. The operating system
-    /// then decides when the closures run (see `trial::missing_flags`).
+    /// Always returns `false`, because queued closures cannot be counted without tokio's unstable metrics. Without those metrics,
+    /// the operating system's scheduler decides when the `spawn_blocking` closures run (see `trial::missing_flags`).
     #[cfg(not(tokio_unstable))]
     #[allow(clippy::unused_self, reason = "the `tokio_unstable` version needs `self`")]
     fn run_closures(&mut self, _: impl Fn(usize)) -> bool {

@@ -106,7 +106,7 @@ mod never {
     }
 }
 
-/// Supports service functions that loop forever.
+/// Allows a service function to have the return type `!`, so that it can loop forever.
 impl Ending for <fn() -> ! as never::Returning>::Output {
     fn error(self) -> Option<String> {
         self

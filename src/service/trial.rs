@@ -163,7 +163,7 @@ impl ServiceTrial {
     }
 
     /// Tests the services for determinism by running every seed twice. Each failure identifies the first event that differs between
-    /// the two runs. That event shows where a service used an input that the simulator does not control.
+    /// the two runs. The first differing event shows where a service used an input that the simulator does not control.
     #[must_use]
     pub fn verify(&self, scenario: &Scenario, seeds: Range<u64>) -> Vec<Failure> {
         let scenario = self.prepared(scenario);
@@ -347,8 +347,8 @@ impl ServiceTrial {
     }
 }
 
-/// Calls the closure `one` for every seed and combines the outcomes. If the closure runs a custom check, `own` is the name of that
-/// check.
+/// Calls the given closure once per seed and combines the outcomes. If the closure runs a custom check, the `own` argument gives
+/// the name of that check.
 fn gather(seeds: Range<u64>, own: Option<&'static str>, one: &(dyn Fn(u64) -> ServiceOutcome + Sync)) -> Batch {
     let mut batch = Batch::default();
     let (mut has_tested, mut has_own_cases) = (false, false);

@@ -7,8 +7,8 @@ use std::panic::{AssertUnwindSafe, PanicHookInfo, catch_unwind, set_hook, take_h
 use std::sync::Once;
 
 thread_local! {
-    /// Whether this thread is running a state machine step. The flag is separate from the message because it is set on every step
-    /// and must be cheap to update.
+    /// Whether this thread is running a state machine step. This flag is stored separately from the panic message, because the flag
+    /// is set on every step and must be cheap to update.
     static IS_GUARDED: Cell<bool> = const { Cell::new(false) };
     /// The message of the most recent panic inside a step.
     static MESSAGE: RefCell<String> = const { RefCell::new(String::new()) };

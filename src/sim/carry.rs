@@ -1,8 +1,8 @@
 //! Message delivery, from the sender's outbox through any link faults to the receiver.
 //!
 //! A message can be lost at send time, due to a network partition or packet loss. It can also be lost on arrival, due to a network
-//! partition. In both cases, TCP retransmits the message (see `retransmission`). A message is dropped permanently when its receiver
-//! is gone.
+//! partition. In both cases, TCP retransmits the message (see `retransmission`). A message is dropped permanently if its receiver
+//! no longer exists.
 //!
 //! Invariant: every sent message is eventually either delivered or dropped, and an event records the outcome.
 
@@ -97,8 +97,8 @@ impl World {
         }
     }
 
-    // This function is on the hot path, because every message in a run passes through it. The calls come from a single loop, so the
-    // function is inlined.
+    // This function is on the hot path, because every message in a run passes through it. The function is inlined because it is
+    // called from only one loop.
     #[inline(always)]
     fn send(&mut self, from: ProcessIndex, outgoing: Outgoing) {
         let Outgoing { sent, origin, to: receiver, payload } = outgoing;
@@ -247,7 +247,7 @@ impl World {
         let is_repeated = flight.body.is_request() && self.choices.choose_nth(ChoiceKind::Duplicate, subject, nth, repeat) == 1;
         if is_repeated {
             let later = self.choices.choose_nth(ChoiceKind::Latency, subject.about(subject.what + COPY), nth, law);
-            // One in four duplicates is stuck in a queue and can arrive up to a full request timeout late.
+            // One in four duplicate requests is delayed by up to a full request timeout, as if it were stuck in a queue.
             let wait = Odds::Range { low: 0, high: LATE_COPY_MAX.0, quiet: 0 };
             let wait = self.choices.choose_nth(ChoiceKind::Latency, subject.about(subject.what + 2 * COPY), nth, wait);
             // As in real Kafka, a late offset commit would rewind the consumer group. If transactions do not have separate producer
@@ -347,7 +347,7 @@ impl World {
         let (number, receiver) = (flight.connection, &self.slots[flight.to]);
         let is_known = receiver.is_up && receiver.incarnation == connection.server_incarnation;
         if is_known && !connection.is_closed_by_server {
-            // Admit the request before calling `landed`, which removes a closed connection that has no remaining work.
+            // Call `admit` before `landed`, because `landed` removes the connection if it is closed and has no pending requests.
             let admitted = self.network.admit(flight);
             self.network.landed(number);
             return admitted;
@@ -405,7 +405,8 @@ impl World {
         Some((Input::Message(message), Trail { cause, origin }))
     }
 
-    /// Records that a message was dropped. A dropped reset produces no event, because no state machine sent it.
+    /// Records that a message was dropped. No event is emitted for a dropped connection reset, because resets are not sent by a
+    /// state machine.
     pub(super) fn drop_message(&mut self, flight: &Flight, why: DropReason, fault: Option<FaultIndex>) {
         if flight.sent.some().is_some() {
             let fact = NetworkFact::MessageDropped { sent: flight.sent, to: self.id(flight.to), why, fault };

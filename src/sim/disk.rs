@@ -163,8 +163,8 @@ impl SimDisk {
     fn make_folder(&mut self, folder: Folder) -> &mut Entries {
         let unsynced = &mut self.unsynced;
         let entries = self.folders.entry(folder).or_insert_with(|| {
-            // Only creating a partition directory counts as a directory operation. Log directories exist from the start, and a
-            // deleted partition's directory is the result of a rename.
+            // Record a directory creation only for a partition directory. Log directories exist from the start of the run, and the
+            // directory of a deleted partition is produced by renaming the original.
             if let Folder::Log(..) = folder {
                 unsynced.push(FolderOperation::Made(folder));
             }
@@ -260,8 +260,8 @@ impl Disk for SimDisk {
 
     fn rename_folder(&mut self, from: Folder, to: Folder) -> Result<(), StorageError> {
         assert!(from.directory() == to.directory(), "a directory can only be renamed within its log directory");
-        // Fault rules match on file paths, so use a file name that no real file has. Rules that target individual files then cannot
-        // match this directory operation.
+        // Fault rules match on file paths, so use a file name that no real file has. The placeholder name prevents fault rules for
+        // individual files from matching the directory rename.
         self.fail_change(from.file(FileName::Temporary(u8::MAX)))?;
         let Some(entries) = self.folders.remove(&from) else { return Ok(()) };
         let replaced = self.folders.insert(to, entries);

@@ -26,7 +26,7 @@ impl DistanceTable {
         Some(Self { places: processes.map(number).collect(), place_count: names.len(), one_way })
     }
 
-    /// Adds the delay between the locations of `from` and `to` to the local latency `near`.
+    /// Returns the local latency (`near`) plus the extra delay between the sender's location and the receiver's location.
     pub(super) fn latency(&self, near: Odds, from: ProcessIndex, to: ProcessIndex) -> Odds {
         let place = |index: ProcessIndex| self.places.get(index.as_usize()).copied().flatten();
         let far = place(from).zip(place(to)).and_then(|(from, to)| self.one_way.get(from * self.place_count + to));

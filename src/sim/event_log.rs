@@ -35,8 +35,8 @@ impl EventLog {
         step
     }
 
-    /// Returns an empty outbox for the next [`Turn`](super::world::Turn). Event numbering in the outbox continues from the last
-    /// event.
+    /// Returns an empty outbox for the next [`Turn`](super::world::Turn). The outbox assigns step numbers starting after the last
+    /// event that was emitted.
     #[inline]
     pub(super) fn outbox(&mut self, last_effect: Option<u32>, connecting: Vec<(ProcessId, Purpose)>) -> Outbox {
         let (events, effects) = (std::mem::take(&mut self.spare_events), self.spare_effects.pop().unwrap_or_default());

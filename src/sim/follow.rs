@@ -49,7 +49,7 @@ impl World {
                 Arc::make_mut(&mut self.roles).set_fenced(*broker, false);
                 let index = self.index_of(ProcessId::Broker(*broker));
                 let slot = &mut self.slots[index];
-                // The broker may have terminated before the change was committed.
+                // The broker may have terminated before the record that unfences it was committed.
                 slot.is_unfenced = slot.is_up;
             }
             _ => {}

@@ -1,7 +1,8 @@
 //! Adds clients, commands and faults to a running simulation during a live session.
 //!
-//! Invariant: additions take effect in the future, and the run continues as if the scenario had always included them. A client
-//! emits no events before it starts, so adding the client during the run does not change the trace.
+//! Invariant: added clients, commands and faults take effect only after the current time, and the run continues as if the scenario
+//! had always included them. A client emits no events before it starts, so adding the client during the run does not change the
+//! trace.
 
 use std::sync::Arc;
 

@@ -10,7 +10,7 @@
 //!
 //! Kafka differs: Kafka's Java clients report an authentication failure to the application, which usually exits. Simulated clients
 //! retry instead, as librdkafka does. Simulated servers and the operator need no password and have all permissions. The simulator
-//! also delays a certificate failure in the same way as a password failure.
+//! also applies the same disconnect delay to a rejected certificate as to a wrong password.
 
 use std::sync::Arc;
 
@@ -30,15 +30,15 @@ use crate::security::{ANONYMOUS, AclFilter, Identity, Login, Peer, ScramMechanis
 use crate::time::{Duration, Instant, Timestamp, Trail};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-/// The sessions of closed connections are not cleaned up until at least this many authentication sessions are stored.
+/// The minimum number of stored authentication sessions at which the simulator starts removing the sessions of closed connections.
 const SESSIONS_KEPT: usize = 256;
 
 /// The authentication state of a simulation. Most simulations do not enable security.
 #[derive(Clone, Debug)]
 pub(super) struct Handshakes {
     spec: Arc<Security>,
-    /// The operator's wall clock at the start of the run, in microseconds after [`Timestamp::RUN_START`]. Certificate validity
-    /// periods are relative to this time.
+    /// The reading of the operator's wall clock at the start of the run, in microseconds after [`Timestamp::RUN_START`].
+    /// Certificate validity periods are relative to this time.
     start_us: i64,
     certificates: SortedMap<Holder, Validity>,
     /// The password that clients currently send, for each user whose password has changed.
@@ -57,8 +57,8 @@ struct Session {
     /// The time at which a simulated client must reauthenticate.
     ends: Option<Instant>,
     is_refused: bool,
-    /// Whether the connection was already gone at the last cleanup. The session is kept until the next cleanup, because requests
-    /// from the connection may still be in a server's inbox.
+    /// Whether the session's connection had already been removed when sessions were last cleaned up. The session is kept until the
+    /// next cleanup, because requests from the connection may still be in a server's inbox.
     is_stale: bool,
 }
 

@@ -65,7 +65,7 @@ impl World {
         let (effects, inbox) = self.slots[index].end(kind);
         self.queue.clear(index, Timer::TurnEnd);
         self.queue.clear(index, Timer::Deadline);
-        // The trace already shows these messages as sent, so it must also show that they were dropped.
+        // The trace already shows the process's pending messages as sent, so it must also show that they were dropped.
         for effect in &effects {
             if let Effect::Send(outgoing) = effect {
                 self.drop_unsent(index, outgoing);
@@ -93,8 +93,8 @@ impl World {
 
     /// Restarts a process that is down, after applying the data loss from its last crash.
     pub(super) fn restart(&mut self, index: ProcessIndex, fault: Option<FaultIndex>, trail: Trail) {
-        // Apply the data loss at restart rather than at the time of the crash. While the process is down, another crash can
-        // increase the loss, or the simulator can decide to protect the disk's data.
+        // Apply the data loss at restart rather than at the time of the crash. While the process is down, another crash fault can
+        // destroy more data, or the simulator can decide to protect the disk from data loss.
         let crash = std::mem::replace(&mut self.slots[index].last_crash, CrashKind::Process);
         match crash {
             CrashKind::Process => {}
@@ -103,8 +103,8 @@ impl World {
         }
         self.slots[index].has_lost_data |= crash != CrashKind::Process;
         self.start(index, trail);
-        // The simulator replaces a voter automatically only after a random fault. After a scripted fault, the scenario must contain
-        // the admin commands that replace the voter.
+        // The simulator automatically replaces a voter only if a random fault destroyed the voter's disk. After a scripted fault,
+        // the scenario must contain the admin commands that replace the voter.
         if crash == CrashKind::DiskReplaced && fault.is_some_and(is_random) {
             self.replace_voter(index);
         }
@@ -270,7 +270,8 @@ impl World {
     /// Sets the timer for the state machine's next deadline, but no earlier than `earliest`.
     pub(super) fn set_deadline_timer(&mut self, index: ProcessIndex, earliest: Instant) {
         let slot = &self.slots[index];
-        // A deadline that is already in the inbox is checked against the clock when it is processed (see `begin_turn`).
+        // If a deadline is already queued in the inbox, no timer is needed, because the deadline is rechecked when it is dequeued
+        // (see `begin_turn`).
         if slot.is_deadline_queued || !slot.is_up {
             return;
         }

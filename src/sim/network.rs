@@ -59,7 +59,7 @@ pub(super) struct Connection {
     pub number: ConnectionNumber,
     pub client: ProcessIndex,
     pub server: ProcessIndex,
-    /// The server incarnation that accepted the connection. Later incarnations reject the connection's messages.
+    /// The server incarnation that accepted the connection. After the server restarts, it rejects all messages on this connection.
     pub server_incarnation: Incarnation,
     pub purpose: Purpose,
     /// Whether the client's end of the connection is still open.
@@ -68,7 +68,7 @@ pub(super) struct Connection {
     pub is_closed_by_server: bool,
     /// Whether a pinned choice suppresses resets, which keeps the client from noticing that the server has terminated.
     pub is_reset_suppressed: bool,
-    /// Whether the client is an external client (see `outside`).
+    /// Whether the connection belongs to an external client (see the `outside` module).
     pub is_outside: bool,
     /// Whether the connection is closed, has no remaining work and can be removed.
     is_forgotten: bool,
@@ -253,8 +253,8 @@ impl Network {
         Some(flight)
     }
 
-    /// Returns the queued requests that become readable once the server has sent a response. The list ends with the first request
-    /// that expects a response.
+    /// Returns the queued requests that become readable once the server has sent a response. Requests are returned up to and
+    /// including the first one that expects a response.
     pub(super) fn next_requests(&mut self, number: ConnectionNumber) -> Vec<Arc<Flight>> {
         let mut next = Vec::new();
         while let Some(index) = self.waiting.iter().position(|flight| flight.connection == number) {

@@ -104,8 +104,8 @@ impl World {
         self.network.answers.begin_call(connection, api);
     }
 
-    /// Marks the response to an external API call as ready. Returns `true` if a response fault may apply. In that case, the caller
-    /// sends one more simulated request, whose response stands in for the response to the whole call.
+    /// Marks the response to an external API call as ready. Returns `true` if a response fault may apply. If it returns `true`, the
+    /// caller sends one more simulated request, and the response to that request represents the response to the entire API call.
     pub fn end_call(&mut self, connection: ConnectionNumber) -> bool {
         self.outside.inputs.note(|| WorldInput::Call { connection, api: None });
         self.network.answers.end_call(connection)

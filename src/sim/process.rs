@@ -114,8 +114,8 @@ pub(super) struct Instance {
 #[derive(Clone, Debug)]
 pub(super) struct Slot {
     pub id: ProcessId,
-    /// The state machine, if the process is running and the simulator owns it. The `nodes` host keeps state machines in its own
-    /// tasks instead.
+    /// The state machine, if the process is running and the simulator owns it. With the `nodes` host, each state machine is owned
+    /// by a madsim task instead.
     pub process: Option<Arc<Process>>,
     pub disk: Arc<SimDisk>,
     pub clock: Clock,
@@ -151,7 +151,7 @@ pub(super) struct Slot {
     pub disk_fault: Option<RandomDiskFault>,
     /// Whether the process restarted with data loss and has not yet registered with the controller.
     pub has_lost_data: bool,
-    /// The incarnation that formatted this disk. A voter uses this number as its directory ID.
+    /// The incarnation that formatted this disk. A voter uses this incarnation number as its directory ID.
     pub formatted_by: Incarnation,
     /// Whether the broker has been unfenced during this incarnation.
     pub is_unfenced: bool,
@@ -233,7 +233,8 @@ impl Slot {
         self.is_busy = true;
         self.is_unfenced = false;
         self.is_in_quorum = false;
-        // A server formats an empty disk and derives the directory ID from its incarnation (see `raft/state`).
+        // If the disk is empty, the server formats it and derives the directory ID from its own incarnation number (see
+        // `raft/state`).
         if self.disk.bytes() == 0 {
             self.formatted_by = self.incarnation;
         }

@@ -52,7 +52,7 @@ pub(super) struct EventQueue {
     timers: TimerTree,
     /// The tiebreaker of each timer, or [`UNDRAWN`] if none has been chosen.
     ties: Vec<u64>,
-    /// A cache of the timers that were most recently due at the same instant.
+    /// A cache of the most recent group of timers that were all due at the same instant.
     tied: TiedTimers,
 }
 
@@ -62,7 +62,7 @@ pub(super) struct EventQueue {
 struct TiedTimers {
     at: Instant,
     drawn: SortedSet<(u64, usize)>,
-    /// The timers that have been scheduled for this instant since tiebreakers were last chosen.
+    /// The timers that are due at this instant but have not been assigned a tiebreaker yet.
     undrawn: Vec<usize>,
 }
 
@@ -331,8 +331,8 @@ impl EventQueue {
     fn pop_message(&mut self, at: Instant, choices: &mut Choices) -> Option<Arc<Flight>> {
         let Reverse(first) = self.messages.pop()?;
         let is_alone = self.messages.peek().is_none_or(|Reverse(second)| second.at != at);
-        // Entries without a tiebreaker sort first. If the first entry has a tiebreaker, then so do all other entries at this
-        // instant.
+        // Entries without a tiebreaker sort first. If the first queue entry has a tiebreaker, then every other entry that is due at
+        // the same instant also has one.
         if is_alone || first.tie != UNDRAWN {
             return Some(first.what);
         }

@@ -80,7 +80,7 @@ impl World {
         self.roles.is_unfenced(broker)
     }
 
-    /// Returns the pinned choices that have not come up during the run.
+    /// Returns the pinned choices that the run has not used.
     #[must_use]
     pub fn unmet_pins(&self) -> Vec<Pin> {
         self.choices.unmet_pins()

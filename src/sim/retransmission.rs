@@ -7,7 +7,7 @@
 //! if a later message arrives and reveals the gap to the sender.
 //!
 //! TCP acknowledgments travel in the opposite direction. If only that direction is blocked, messages keep arriving until the first
-//! acknowledgment is overdue. The sender then stops, just as if the messages had been lost.
+//! acknowledgment is overdue. The sender then stops transmitting, just as if the messages had been lost.
 //!
 //! Retransmission continues for up to a minute after the client closes a connection. The server processes any requests that arrive
 //! during that time, but the responses are lost.
@@ -66,7 +66,7 @@ pub(super) struct Recovery {
     timeout: Duration,
     /// The number of failed retransmissions.
     attempts: u32,
-    /// The time of the next retransmission. Queue entries with any other time are stale.
+    /// The time of the next retransmission. A retransmission that is queued for any other time is stale.
     due: Instant,
     /// Messages that arrive by this time were sent before the loss, so they are not blocked.
     passes_until: Instant,
@@ -294,8 +294,8 @@ impl World {
         usual(from, to).plus(usual(to, from))
     }
 
-    /// Returns whether the retransmission of the oldest message is also lost. The random choice is counted separately from the
-    /// original send, so that the choices for other messages do not change.
+    /// Returns whether the retransmission of the oldest message is also lost. Retransmissions use a separate sequence of random
+    /// choices, so that they do not change the random choices for other messages.
     fn loses_again(&mut self, recovery: &Recovery) -> bool {
         let Some(oldest) = recovery.held.front().filter(|_| !recovery.is_only_unacknowledged) else { return false };
         let Some((_, ppm)) = self.network.faults.for_message(oldest.from, oldest.to, oldest.body.kind()).loss else { return false };
@@ -315,7 +315,8 @@ impl World {
         self.schedule_fault(at, FaultTask::Retransmit(number, way));
     }
 
-    /// Records that a message is blocked. A blocked reset produces no event, because no state machine sent it.
+    /// Records that a message is blocked. No event is emitted for a blocked connection reset, because resets are not sent by a
+    /// state machine.
     pub(super) fn tell_held(&mut self, flight: &Flight, why: DropReason, fault: Option<FaultIndex>) {
         if flight.sent.some().is_some() {
             let fact = NetworkFact::MessageHeld { sent: flight.sent, to: self.id(flight.to), why, fault };

@@ -63,8 +63,8 @@ impl Roles {
         }
     }
 
-    /// Notes that a server has this voter set in its log. The leader's set always takes precedence, because the leader's log
-    /// determines what is committed.
+    /// Notes that a server has this voter set in its log. The quorum leader's voter set always takes precedence, because the
+    /// leader's log determines what is committed.
     pub(super) fn change_voters(&mut self, server: ProcessId, voters: &Arc<VoterSetFacts>) {
         let is_newer = (voters.epoch, voters.offset) > (self.voters.epoch, self.voters.offset);
         if is_newer || self.controller() == Some(server) {
@@ -87,8 +87,8 @@ impl Roles {
     /// Returns a group's coordinator, which is the leader of the group's partition in the offsets topic.
     pub(super) fn coordinator(&self, group: &str) -> Option<BrokerId> {
         let topic = self.topics.get(OFFSETS_TOPIC)?.id;
-        // A group's partition depends on the partition count, which is why Kafka advises against changing
-        // `offsets.topic.num.partitions`.
+        // The partition that stores a group's offsets depends on the offsets topic's partition count, which is why Kafka advises
+        // against changing `offsets.topic.num.partitions`.
         let count = self.partitions.keys().filter(|partition| partition.topic == topic).count();
         self.leader(OFFSETS_TOPIC, offsets_partition(group, u32::try_from(count).ok()?))
     }

@@ -63,8 +63,8 @@ impl Script {
         Self { plan, is_started: false, next_command: 0, next_load, generated: 0 }
     }
 
-    /// Appends the commands that `other` schedules at or after `from`. All existing commands must have run by that time. Returns
-    /// `false` if there are no new commands.
+    /// Appends the commands that `other` schedules at or after `from`. All commands that are already in the schedule must have run
+    /// by `from`. Returns `false` if there are no new commands.
     pub(super) fn extend_from(&mut self, other: &Self, from: Instant) -> bool {
         let new: Vec<_> = other.plan.commands.iter().filter(|(at, _)| *at >= from).cloned().collect();
         let has_new = !new.is_empty();

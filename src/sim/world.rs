@@ -2,8 +2,8 @@
 //!
 //! The simulation advances in *turns*. In each turn, one process's state machine handles one entry from the event queue.
 //! [`World::begin`] processes entries that need no state machine, such as faults and lost messages, until it can return the next
-//! turn. [`World::step`] runs the state machine, and [`World::end`] applies the resulting effects. A host calls these three methods
-//! in a loop and makes no decisions.
+//! turn. [`World::step`] runs the state machine, and [`World::end`] applies the resulting effects. A host only calls `begin`,
+//! `step` and `end` in a loop, and has no influence on the outcome.
 //!
 //! Handling one input takes 5 µs of simulated time plus the latency of any disk calls. During that time the process is busy, so new
 //! inputs are queued. The process's outgoing messages are sent at the end of that time.
@@ -301,7 +301,8 @@ impl World {
         // Collect the disk calls even if the process is about to terminate, so that they do not slow down the next incarnation.
         let (latency, is_stalled) = self.disk_latency(index);
         let error = out.effects.iter().find_map(|effect| if let Effect::Halt { why } = effect { Some(why.clone()) } else { None });
-        // A pending crash happens now, even if the process produced too few effects to reach the planned crash point.
+        // If a crash is pending, crash the process now, even if it has performed fewer effects (such as message sends) than were
+        // planned before the crash.
         let crash = self.slots[index].pending_crash;
         if crash.is_some() || error.is_some() || out.effects.iter().any(|effect| matches!(effect, Effect::Exit)) {
             // The effects that the process produced before terminating still take place.
@@ -331,8 +332,8 @@ impl World {
         let slot = &mut self.slots[index];
         slot.heartbeat = heartbeat;
         if let Some(at) = heartbeat {
-            // Handling a heartbeat must take simulated time, like handling any other input. Otherwise, a heartbeat that remains due
-            // would repeat forever at the same instant.
+            // Handling a heartbeat must take simulated time, like handling any other input. If it took no time, an overdue
+            // heartbeat could fire repeatedly without the clock ever advancing.
             let at = slot.clock.true_time(at).max(self.now.plus(TURN_TIME));
             self.queue.set(index, Timer::Deadline, at);
         }
@@ -384,8 +385,8 @@ impl World {
         self.take_waiting_input(index);
     }
 
-    /// Wakes an idle process that has queued inputs. Inputs can be waiting because a response sent outside a state machine step
-    /// unblocked the next request on its connection.
+    /// Wakes an idle process that has queued inputs. An idle process can have queued inputs if a response was sent outside a state
+    /// machine step, because sending a response unblocks the next request on the connection.
     pub(super) fn take_waiting_input(&mut self, index: ProcessIndex) {
         let slot = &mut self.slots[index];
         if slot.is_free() && !slot.inbox.is_empty() {
@@ -461,7 +462,7 @@ impl World {
         self.set_script_timer(index);
         match step? {
             ScriptStep::Start => {
-                // A fault at the same instant runs first and may already have started the process.
+                // Faults that are due at the same instant fire first, so a fault may already have started the process.
                 if !self.slots[index].is_up {
                     self.start(index, Trail::NONE);
                 }

@@ -4,9 +4,10 @@
 //! therefore keep their offsets, and the producer's next expected sequence number does not change. A batch with no remaining
 //! records is either removed or kept as an empty header.
 //!
-//! When a batch with a tombstone is first compacted, the batch gets a delete horizon (KIP-534). Its tombstones may be removed once
-//! that time has passed. The horizon is stored in the base timestamp field, and record timestamps become relative to the horizon. A
-//! transaction marker gets its horizon from [`keep_until`] once none of the transaction's records remain.
+//! When a batch with a tombstone is first compacted, the batch gets a delete horizon (KIP-534). The batch's tombstones may be
+//! removed once the delete horizon has passed. The horizon is stored in the base timestamp field, and record timestamps become
+//! relative to the horizon. [`keep_until`] sets the delete horizon of a transaction marker once all of the transaction's records
+//! have been removed.
 //!
 //! Invariant: a retained record keeps its offset, timestamp, key, value and headers. A batch that loses no records and gets no new
 //! horizon is unchanged byte for byte.
@@ -31,8 +32,8 @@ pub enum BatchRule {
     Discard,
     /// The batch is removed if none of its records are retained.
     DropEmptied,
-    /// The batch's header is kept even if none of its records are retained. This rule applies to the last batch of a producer and
-    /// the last batch of the compacted range.
+    /// The batch's header is kept even if none of its records are retained. The header is kept for the last batch of each producer
+    /// and for the last batch of the compacted range.
     KeepEmptied,
 }
 

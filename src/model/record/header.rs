@@ -89,7 +89,7 @@ impl BatchHeader {
         if size < HEADER_SIZE {
             return Err(corrupt("the batch length is smaller than the header"));
         }
-        // The offset after the batch must also fit in Kafka's signed 64-bit offset type.
+        // The offset that follows the batch's last record must also fit in Kafka's signed 64-bit offset type.
         if base_offset.checked_add(u64::from(last_offset_delta)).is_none_or(|last| last >= i64::MAX.cast_unsigned()) {
             return Err(corrupt("the last offset overflows"));
         }

@@ -18,10 +18,10 @@ pub type Acls = SortedSet<Acl>;
 /// The authorization mode that a server's configuration assigns to a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
-    /// The client is not checked, because it is a super user or the server has no authorizer.
+    /// The client's requests are not checked against the ACLs, because the client is a super user or the server has no authorizer.
     Unchecked,
     ByAcls,
-    /// The client is checked against the ACLs, but may access any resource that has no ACLs.
+    /// The client's requests are checked against the ACLs, but the client may access any resource that has no ACLs.
     ByAclsIfAny,
 }
 

@@ -52,7 +52,7 @@ impl Secret {
     pub const WRONG: Self = Self(0);
     /// The initial password of a user defined in a scenario.
     pub const FIRST: Self = Self(1);
-    /// The start of the range reserved for passwords set by external clients.
+    /// The first ID in the range that is reserved for the passwords that external clients set.
     pub const FIRST_OUTSIDE: Self = Self(1 << 20);
 }
 

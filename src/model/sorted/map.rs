@@ -9,16 +9,17 @@ use std::ops::{Bound, Index, RangeBounds};
 
 use super::iter::{IntoIter, Iter, IterMut};
 
-/// The maximum number of entries in a chunk. At this size, moving half a chunk is cheap, and a map with a million entries still has
-/// only about ten thousand chunks.
+/// The maximum number of entries in a chunk. With chunks of this size, moving half of a chunk's entries is cheap, and a map with a
+/// million entries still has only about ten thousand chunks.
 pub(super) const CHUNK: usize = 128;
 
 /// A map that is sorted by key.
 #[derive(Clone)]
 pub struct SortedMap<K, V> {
-    /// The chunk with the smallest keys. Most maps are small enough to need only this chunk.
+    /// The chunk with the smallest keys. Most maps are small enough to fit entirely in the first chunk.
     first: Vec<(K, V)>,
-    /// The remaining chunks, in key order. These chunks are never empty. If there are any, the `first` chunk is also non-empty.
+    /// The remaining chunks, in key order. These chunks are never empty. If `more` contains any chunks, then `first` is not empty
+    /// either.
     more: Vec<Vec<(K, V)>>,
 }
 

@@ -61,8 +61,9 @@ impl Scenario {
 
     /// Returns a copy of the scenario with its `--set` overrides written into its text, so that the text alone reproduces the run.
     ///
-    /// Each override becomes a `[[vary]]` entry with a single value, because `[[vary]]` uses the same syntax as `--set`. Otherwise,
-    /// a Kafka configuration key would have to go into a `config` table, which may be missing or shared.
+    /// Each override becomes a `[[vary]]` entry with a single value, because `[[vary]]` uses the same syntax as `--set`. Without
+    /// `[[vary]]`, a Kafka configuration key would have to be written to a `config` table, but that table may not exist or may be
+    /// shared.
     pub fn with_settings_in_text(&self) -> Result<Self, ScenarioError> {
         let mut scenario = Self { settings: Vec::new(), ..self.clone() };
         for (index, (key, value)) in self.settings.iter().enumerate() {
@@ -83,7 +84,7 @@ impl Scenario {
         let mut text = self.text.clone();
         match root.get(key) {
             Some(item) => text.replace_range(item.span, value),
-            // Insert the key at the start, because a key that follows a table header belongs to that table.
+            // Insert the key at the start of the file, because a key that follows a table header belongs to that table.
             None => text.insert_str(0, &format!("{key} = {value}\n")),
         }
         read_with(&text, &self.file, &self.settings)
@@ -92,8 +93,8 @@ impl Scenario {
     fn with_block(&self, list: &str, block: &str) -> Result<Self, ScenarioError> {
         let line = if self.text.ends_with('\n') { "" } else { "\n" };
         let text = format!("{}{line}\n{block}", self.text);
-        // The text was valid TOML before the entry was appended. A syntax error therefore means that the file uses an inline list,
-        // such as `faults = [ … ]`. TOML does not allow appending to such a list.
+        // The text was valid TOML before the entry was appended. If the text now has a syntax error, the file must already define
+        // the list inline, such as `faults = [ … ]`. TOML does not allow appending entries to an inline list.
         let help = || format!("to add an entry, rewrite the inline list as [[{list}]] tables");
         parse(SourceText::new(&self.file, &text)).map_err(|error| error.help(help()))?;
         read_with(&text, &self.file, &self.settings)

@@ -85,7 +85,7 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
     }
 }
 
-/// Describes which keys of a client or a topic `--set` can override. The allowed keys are selected scenario keys, the keys of one
+/// Describes which keys of a client or a topic `--set` can override. `--set` accepts some of the table's own keys, the keys of one
 /// nested table, and Kafka's configuration keys. Names, topics and groups cannot be overridden, because changing them would produce
 /// a different scenario.
 pub(in crate::scenario) struct Settable {
@@ -96,7 +96,7 @@ pub(in crate::scenario) struct Settable {
     pub own: &'static [&'static str],
     /// The nested table whose keys can be overridden.
     pub within: Option<&'static str>,
-    /// Pairs of a `spec` key and the equivalent Kafka key that must be used in its place.
+    /// Maps keys of `spec` to the equivalent Kafka configuration keys, which `--set` requires instead.
     pub kafkas: &'static [(&'static str, &'static str)],
 }
 

@@ -78,7 +78,8 @@ pub(in crate::scenario) struct Settings<'a> {
 enum SettingPart {
     Variant,
     Config(Owner, String),
-    /// The word `user` or `certificate`, and the name of the user or certificate holder.
+    /// A security setting. The fields are the key's prefix (`user` or `certificate`) and the name of the user or certificate
+    /// holder.
     Security(&'static str, String),
 }
 
@@ -201,7 +202,7 @@ fn no_such_setting(given: &Given<'_>, hint: Hint) -> ScenarioError {
 
 /// The result of applying a `config` table and its settings.
 pub(in crate::scenario) struct Configured<'a> {
-    /// The entries of the table, followed by the settings.
+    /// The entries of the `config` table, followed by the settings that override them.
     pub given: Vec<Given<'a>>,
     /// The number of entries in `given` that come from the table.
     pub in_file: usize,

@@ -1,6 +1,7 @@
-//! The limits that apply to a scenario as a whole. The limits of individual keys are in `tables`.
+//! The limits that apply to a scenario as a whole. The `tables` module defines the limits for individual keys.
 //!
-//! A scenario within these limits can run on a developer's machine. The limits are documented in `book/src/scenario-format.md`.
+//! The limits keep a scenario small enough to run on a developer's machine. The limits are documented in
+//! `book/src/scenario-format.md`.
 
 use crate::controller::CLUSTER_PARTITIONS_MAX;
 use crate::scenario::error::Read;
@@ -37,8 +38,8 @@ pub(in crate::scenario) fn check(root: &ReadTable<'_>, scenario: &Scenario) -> R
     }
     if let Some(chaos) = &scenario.chaos {
         let faults = chaos.until.since(chaos.from).0 / chaos.every.0.max(1);
-        // The value of `faults` is only an estimate. If a run does reach the limit, `Faults::may_add_random` prevents further
-        // random faults.
+        // The number of faults computed above is only an estimate. If a run does reach the limit, `Faults::may_add_random` prevents
+        // further random faults.
         if faults > FAULTS_MAX as u64 {
             let what = format!("[chaos] would generate about {faults} faults, but the limit is 32,768");
             return refuse("chaos", what, "increase `every`, or choose an earlier `until`");

@@ -29,7 +29,7 @@ pub struct Region {
 }
 
 /// The network link to another cluster. The two clusters do not communicate directly. The link carries requests from applications
-/// such as MirrorMaker that run next to the other cluster.
+/// such as MirrorMaker that run at the other cluster's site.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Line {

@@ -3,8 +3,9 @@
 //! The affected servers are counted over the entire run, because the file does not show whether one server recovers before the next
 //! fault fires. This count is pessimistic, so a scenario can require additional checks to pass by listing them in `holds`.
 //!
-//! A role that selects several processes counts as all of those processes, and any other role counts as one server. Power failures
-//! are ignored, because they never lose synced data. Random faults are limited separately (see `sim/chaos/bounds`).
+//! If a fault targets a role that selects several processes, all of those processes are counted. For any other role, one server is
+//! counted. Power failures are ignored, because they never lose synced data. Random faults are limited separately (see
+//! `sim/chaos/bounds`).
 
 use std::collections::BTreeSet;
 
@@ -41,7 +42,8 @@ fn is_rebuilt(file: &FileSpec) -> bool {
     matches!(file, FileSpec::InPartition(_, _, FileKind::OffsetIndex | FileKind::TimeIndex))
 }
 
-/// Returns the servers that `target` selects. A role that selects a single server is represented by an arbitrary server.
+/// Returns the servers that `target` selects. If `target` is a role that selects a single server, an arbitrary server is used as a
+/// placeholder.
 fn servers_of(scenario: &Scenario, target: &Target) -> Vec<ProcessId> {
     let cluster = &scenario.cluster;
     let brokers = || cluster.servers().filter(|server| matches!(server, ProcessId::Broker(_)));
@@ -63,8 +65,8 @@ fn servers_of(scenario: &Scenario, target: &Target) -> Vec<ProcessId> {
 mod tests {
     use super::*;
 
-    /// Returns whether the faults may destroy more data than Kafka can tolerate. The first flag is for partition replicas, and the
-    /// second is for voters.
+    /// Returns whether the faults may destroy more data than Kafka can tolerate. The first boolean in the result refers to the data
+    /// of partition replicas, and the second refers to the data of voters.
     fn unbounded(faults: &str) -> (bool, bool) {
         let text = format!(
             "name = \"losses\"\nduration = \"20s\"\n[cluster]\nbrokers = 3\ncontrollers = 3\n[[topics]]\nname = \"orders\"\n\

@@ -26,7 +26,7 @@ pub struct Scenario {
     pub kind: ScenarioKind,
     /// A description of what happens, in one or two sentences.
     pub story: String,
-    /// The configuration or Kafka version that prevents the failure.
+    /// The configuration or Kafka version that prevents the failure shown in this scenario.
     pub fixed_by: String,
     /// References such as KIPs, issues and papers.
     pub sources: Vec<String>,
@@ -128,17 +128,17 @@ impl PartialEq for Functions {
 /// The purpose of a scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScenarioKind {
-    /// A demonstration that is meant to be watched.
+    /// A demonstration scenario, intended for viewing rather than testing.
     Story,
-    /// Shows that an old Kafka behavior fails and that the newer behavior passes.
+    /// A scenario that fails with Kafka's old behavior and passes with the newer behavior.
     Rule,
-    /// Shows that one configuration fails and that another configuration passes.
+    /// A scenario that fails with one configuration and passes with another.
     Config,
-    /// Shows data loss that Kafka's guarantees do not cover.
+    /// A scenario that demonstrates data loss in a situation that Kafka's guarantees do not cover.
     Boundary,
-    /// Shows behavior that looks like a failure but must not violate any check.
+    /// A scenario whose behavior looks like a failure but must not violate any check.
     FalseAlarm,
-    /// Shows how settings affect a measured counter.
+    /// A scenario that measures how different settings affect one of the run's counters.
     Measure,
     /// Injects random faults and requires every check to pass.
     Chaos,
@@ -288,7 +288,7 @@ pub struct ClockSpec {
 /// The expected result of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Expectation {
-    /// The checks that must be violated.
+    /// The checks that the run is expected to violate.
     pub violated: Vec<String>,
     /// The checks that are allowed to be violated.
     pub may_violate: Vec<String>,

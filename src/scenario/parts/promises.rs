@@ -59,7 +59,8 @@ impl Scenario {
     fn steady_readers(&self) -> BTreeSet<ProcessId> {
         let is_steady = |consumer: &&ConsumerSpec| {
             let (config, application) = (&consumer.setup.config, &consumer.setup.application);
-            // These values bound how long the consumer can appear idle, including after a request that receives no response.
+            // These durations limit how long the consumer can go without making progress, even if one of its requests gets no
+            // response.
             let waits = [application.per_record, application.per_poll, config.fetch_max_wait, config.request_timeout];
             let is_quick = waits.iter().all(|wait| wait.0 <= self.heal_time.0 / 4) && application.writes.is_none();
             !consumer.setup.assign.is_empty() && consumer.commands.is_empty() && is_quick

@@ -35,9 +35,9 @@ impl UserSpec {
 /// The holder of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Holder {
-    /// A server, which presents the certificate to its clients and to other servers.
+    /// The certificate belongs to a server, which presents it to clients and to other servers.
     Server(ProcessId),
-    /// A user, whose clients present the certificate instead of a password.
+    /// The certificate belongs to a user, and the user's clients present it instead of a password.
     User(String),
 }
 

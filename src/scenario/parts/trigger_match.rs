@@ -90,8 +90,8 @@ impl RecordCounter {
 impl Trigger {
     /// Returns whether an event emitted by `process` matches the trigger.
     ///
-    /// `done` is the client action that the event reports, if any. The `records` counter must have observed all events up to and
-    /// including this event. The `named` callback looks up a partition by its topic name.
+    /// If the event reports a client action, the `done` argument contains that action. The `records` counter must have observed all
+    /// events up to and including this event. The `named` callback looks up a partition by its topic name.
     pub(crate) fn is_met(
         &self,
         process: ProcessId,

@@ -256,7 +256,7 @@ impl<'a> CommandReader<'_, 'a> {
     }
 
     /// Parses `text` as a partition if it ends with a number, and otherwise as a topic. An admin command therefore cannot refer to
-    /// a topic that is named `orders-0`.
+    /// a topic whose name looks like a partition, such as `orders-0`.
     fn topic_or_partition(&self, text: &str) -> Read<(String, Option<PartitionIndex>)> {
         let is_partition = text.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
         if !is_partition {
@@ -302,7 +302,8 @@ impl<'a> CommandReader<'_, 'a> {
 
     fn delete_records(&self, partition: &str, offset: &str) -> Read<Request> {
         let partition = self.partition(partition)?;
-        // A request without an offset deletes records up to the high watermark. Kafka encodes this case as offset -1.
+        // A request without an offset deletes records up to the high watermark. Kafka's protocol uses offset -1 to mean the high
+        // watermark.
         let offset = if offset == "end" { None } else { Some(Offset(self.number(offset, "an offset or `end`")?)) };
         Ok(DeleteRecordsRequest { partitions: vec![(partition, offset)], timeout: self.timeout }.into())
     }

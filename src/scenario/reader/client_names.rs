@@ -1,7 +1,7 @@
 //! Collects the names, process IDs and consumer groups of a scenario's clients. One table can define several clients.
 //!
 //! Invariant: clients are numbered consecutively. Producers are numbered first, followed by consumers, the admin client and
-//! services. A client with an explicit `number` is exempt from this order, so that a saved session preserves the order in which its
+//! services. A client can override this order by setting `number`, which lets a saved session preserve the order in which its
 //! clients started.
 
 use std::collections::BTreeSet;
@@ -60,7 +60,7 @@ impl ClientNames {
     pub(in crate::scenario) fn read(root: &ReadTable<'_>, settings: &Settings<'_>) -> Read<Self> {
         let mut clients = Self::default();
         let mut taken: BTreeSet<String> = BTreeSet::new();
-        // Reserve the explicit numbers first. The other clients receive the remaining numbers.
+        // Reserve the explicit numbers first. Clients that do not set `number` are assigned the unused numbers.
         let numbered = numbered(root)?;
         let mut free = (1..=u16::MAX).filter(|number| numbered.binary_search_by_key(number, |(other, _)| *other).is_err());
         let mut next = |table: &ReadTable<'_>| free.next().map(ProcessId::Client).ok_or_else(|| table.bad("too many clients"));

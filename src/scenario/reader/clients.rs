@@ -73,7 +73,7 @@ impl Clients<'_, '_> {
             calls.push(transaction_call(&call, scope)?);
         }
         let transactions = table.get("transactions").map(|item| transaction_plan(&item)).transpose()?;
-        // These calls are invalid without a transactional ID, and Kafka throws an `IllegalStateException` for them.
+        // Without a transactional ID, Kafka's producer throws an `IllegalStateException` for calls to the transaction API.
         if config.transactional_id.is_none()
             && let Some(item) = table.get("transactions").or(table.get("do"))
         {
@@ -105,8 +105,8 @@ impl Clients<'_, '_> {
             return Ok(None);
         }
         let inner = |given: &Given<'_>| given.key.strip_prefix(WRITING).unwrap_or_default().to_owned();
-        // A `--set` option may name either a key of the `writes` table or a producer configuration key. A misspelled name is
-        // treated as a `writes` key if it resembles one.
+        // A `--set` option may name either a key of the `writes` table or a producer configuration key. An unknown key that
+        // resembles a key of the `writes` table is treated as a misspelling of that key.
         let is_own = |given: &Given<'_>| {
             let key = inner(given);
             let is_kafkas = !matches!(Owner::Producer.lookup(&key), Lookup::Unknown(_));

@@ -141,7 +141,7 @@ impl Clients<'_, '_> {
             AutoOffsetReset::Earliest => Ok(StartFrom::Beginning),
             AutoOffsetReset::Latest => Ok(StartFrom::End),
             AutoOffsetReset::ByDuration(_) => Ok(StartFrom::Configured),
-            // The first poll would throw a NoOffsetForPartitionException.
+            // Without an initial position, the consumer's first poll would throw a NoOffsetForPartitionException.
             AutoOffsetReset::None => {
                 let wrong = table.bad(format!("consumer `{name}` has no initial position"));
                 Err(wrong.help("set `from`, which is required with auto.offset.reset = \"none\""))

@@ -107,7 +107,7 @@ fn file(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<FileSpec> {
         let (topic, partition) = partition(item, scope, folder)?;
         return Ok(FileSpec::InPartition(topic, partition, kind(item, name)?));
     }
-    // A partition of a topic named `d1`, such as `d1-0`, does not match, because `1-0` is not a number.
+    // A partition name such as `d1-0` is not mistaken for a log directory, because the text after `d` is not a number.
     if let Some(number) = text.strip_prefix('d').and_then(|number| number.parse().ok()) {
         return Ok(FileSpec::Directory(LogDirectory(number)));
     }

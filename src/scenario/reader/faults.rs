@@ -46,7 +46,7 @@ const ACTIONS: [(&str, Ending); 19] = [
 enum Ending {
     /// The action is instantaneous.
     None,
-    /// The optional `restart-after` key ends the action.
+    /// The fault ends with a restart if the optional `restart-after` key is set.
     Restart,
     /// The action requires `resume-after` or `heal = "never"`.
     Resume,
@@ -102,7 +102,8 @@ fn read_fault(table: &ReadTable<'_>, scope: &NamesInScope, line: u32) -> Read<Fa
     };
     let from = match when {
         When::At(at) => at,
-        // The time of the triggering event is unknown. Assume time zero when checking that the fault ends within the run.
+        // The parser cannot know when the triggering event will occur. Assume time zero when checking that the fault ends within
+        // the run.
         When::After(_, wait) => Instant::ZERO.plus(wait),
     };
     // A fault that sets `times` ends automatically after it has affected that many calls.
@@ -227,8 +228,8 @@ fn end(
     from: Instant,
     scope: &NamesInScope,
 ) -> Read<(Option<Duration>, String)> {
-    // First check whether the fault's end is specified with the wrong key, such as `heal-after` for a pause. That error is more
-    // helpful than reporting that the correct key is missing.
+    // First check whether the fault's end is specified with the wrong key, such as `heal-after` for a pause. Reporting the wrong
+    // key is more helpful than reporting that the correct key is missing.
     for other in [Ending::Restart, Ending::Resume, Ending::Heal] {
         let key = other.key().expect("restart, resume and heal each have a scenario key");
         if let Some(item) = table.get(key).filter(|_| other != ending) {

@@ -32,8 +32,9 @@ pub(in crate::scenario) const GUIDE: TableSpec = TableSpec {
 
 /// Returns the parsed `[[guide]]` entries, and a warning for each entry that was skipped.
 ///
-/// `is_changed` indicates that `--set` options override the scenario's text. In that case, an invalid entry is skipped rather than
-/// rejected, because the run is still worth watching. For example, an entry may refer to a partition that no longer exists.
+/// `is_changed` indicates that `--set` options override the scenario's text. With such overrides, an invalid `[[guide]]` entry is
+/// skipped instead of causing an error, so that the user can still watch the run. For example, an entry may refer to a partition
+/// that no longer exists.
 pub(in crate::scenario) fn guide(
     root: &ReadTable<'_>,
     scope: &NamesInScope,

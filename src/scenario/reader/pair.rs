@@ -77,7 +77,8 @@ fn with_root<T>(file: &ScenarioFile, look: impl FnOnce(&ReadTable<'_>) -> Read<T
     look(&ReadTable::open(source, document.get_ref(), document.span(), &SCENARIO)?)
 }
 
-/// Returns the name of a file's cluster. `taken` contains the other cluster's name and file name.
+/// Returns the name of the cluster that a scenario file defines. The `taken` argument holds the other cluster's name and the name
+/// of its scenario file.
 fn cluster_name(file: &ScenarioFile, taken: Option<(&str, &str)>) -> Read<String> {
     with_root(file, |root| {
         let item = root.need("name");

@@ -98,7 +98,7 @@ fn parse(scope: &NamesInScope, text: &str) -> Result<Pin, PinError> {
         } else {
             what.replace(about(kind, word)?)
         };
-        // `replace` returned a previous value, so the occurrence or the subject was given twice.
+        // `replace` returned a previous value, so the pinned choice specifies its occurrence number or its subject twice.
         if slot.is_some() {
             return Err((format!("unexpected word `{word}`"), form()));
         }

@@ -37,7 +37,8 @@ pub(in crate::scenario) fn place(
         }
     };
     let is_struck = |machine: &ProcessId| match (wanted, machine) {
-        // A regional power failure also affects clients. The other server faults do not apply to clients, which have no disks.
+        // A power failure in a region affects the region's clients as well as its servers. The other server faults do not apply to
+        // clients, which have no disks.
         (AllowedTargets::Server, ProcessId::Client(_)) => item.key == "power-off",
         (AllowedTargets::Closable, ProcessId::Client(_)) => false,
         _ => true,

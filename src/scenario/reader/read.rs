@@ -35,7 +35,7 @@ use crate::scenario::reader::topics::{auto_created, topics};
 use crate::scenario::reader::vary::vary;
 use crate::time::{Duration, Instant};
 
-/// The maximum size of a scenario in bytes. The limit leaves room for long `tribunal shell` sessions.
+/// The maximum size of a scenario in bytes. The limit is large enough for the scenario of a long `tribunal shell` session.
 pub(crate) const BYTES_MAX: u64 = 16 << 20;
 pub(crate) const DURATION_MAX: Duration = Duration::from_secs(30 * 86_400);
 
@@ -196,8 +196,8 @@ fn from_command<'a>(key: &str, value: &str, text: &'a str) -> Given<'a> {
     }
 }
 
-/// Returns whether external clients can connect. A saved session with external clients is recognized by its `[[clocks]]` entry for
-/// the admin client. That entry stores the time on the clients' machine.
+/// Returns whether external clients can connect. If a saved session has a `[[clocks]]` entry for the admin client, then the session
+/// had external clients. The `[[clocks]]` entry stores the wall-clock time of the machine that ran those clients.
 fn has_applications(root: &ReadTable<'_>) -> bool {
     let has_own = ["producers", "consumers"].into_iter().any(|list| root.get(list).is_some());
     !has_own

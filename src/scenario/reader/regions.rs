@@ -197,7 +197,7 @@ fn distances(table: &ReadTable<'_>, geography: &mut Geography) -> Read<()> {
     Ok(())
 }
 
-/// Returns an error unless a round-trip time refers to another region or to the other cluster.
+/// Checks that the destination of a round-trip time entry is another region or the other cluster.
 fn check_other(own: &str, entry: &TableEntry<'_>, geography: &Geography) -> Read<()> {
     let other = entry.item.key;
     let wrong = |message: String| -> ScenarioError { entry.item.source.mistake(&entry.key_span, message) };
@@ -229,7 +229,8 @@ fn distance(item: &KeyItem<'_>) -> Read<Duration> {
     Ok(distance)
 }
 
-/// Requires a round-trip time for every pair of regions. A missing value would otherwise be silently treated as zero.
+/// Requires a round-trip time for every pair of regions. Without this check, a missing round-trip time would silently be treated as
+/// zero.
 fn require_distances(tables: &[ReadTable<'_>], geography: &Geography) -> Read<()> {
     for (index, (table, region)) in tables.iter().zip(&geography.regions).enumerate() {
         if let Some(other) = geography.regions.iter().skip(index + 1).find(|other| !region.distances.contains_key(&other.name)) {

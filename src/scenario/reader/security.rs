@@ -214,7 +214,8 @@ fn users_of_clients(root: &ReadTable<'_>, scope: &NamesInScope, settings: &Setti
         ("consumers", &CONSUMER, Some(Owner::Consumer)),
         ("services", &SERVICE, None),
     ];
-    // Avoid scanning the clients for `user` keys if possible, because a long session reparses its scenario text for every command.
+    // Avoid scanning the clients for `user` keys if possible, because a live session reparses its scenario text after every
+    // command, and that text can be long.
     let is_needed = !scope.users.is_empty() || !settings.is_empty() || root.source.text.contains("user");
     for (list, spec, owner) in lists.into_iter().filter(|_| is_needed) {
         for table in root.tables(list, spec)? {
@@ -247,7 +248,8 @@ pub(in crate::scenario) fn fault(item: &KeyItem<'_>, scope: &NamesInScope) -> Re
                     .help("use a value such as revoke = \"shop write topic orders\""));
             };
             let acls = right(item, words, user_name(item, user)?, true)?;
-            // Revoking a missing ACL would delete nothing, and ending the fault would then grant a permission that never existed.
+            // The ACL must exist. Otherwise, the fault would delete nothing, and restoring the ACL when the fault ends would grant
+            // a new permission.
             let is_given = |acl: &Acl| scope.users.iter().any(|user| user.acls.contains(acl));
             if let Some(missing) = acls.iter().find(|acl| !is_given(acl)) {
                 let help = "write the permission exactly as it appears in `acls`, or use [[admin]] to delete any ACL or to create a deny \

@@ -1,8 +1,9 @@
 //! Swarm testing (`swarm = true` in `[chaos]`), in which each seed omits some kinds of random faults and some clients.
 //!
 //! If every kind of fault is enabled, the frequent faults mask the effects of the others. For example, if brokers crash constantly,
-//! no log grows long enough to lose much data. If links are constantly down, no disk fails under load. Runs that omit some kinds of
-//! fault reach a wider range of states (Groce, Zhang, Eide, Chen and Regehr, "Swarm Testing", 2012).
+//! no log grows long enough to lose much data. Similarly, if network links are constantly down, disk failures are never tested
+//! under load. Runs that omit some kinds of fault reach a wider range of states (Groce, Zhang, Eide, Chen and Regehr, "Swarm
+//! Testing", 2012).
 //!
 //! Invariant: an omitted client keeps its process ID, so the random choices of the other clients do not change.
 
@@ -11,9 +12,10 @@ use crate::scenario::parts::model::{ConsumerSpec, Scenario};
 use crate::scenario::reader::vary::next;
 use crate::time::{Duration, Instant};
 
-/// A constant that separates this random stream from the stream of `[[vary]]`, which starts from the unmodified seed.
+/// A constant that is mixed into the seed, so that swarm testing and `[[vary]]` use different random numbers. `[[vary]]` uses the
+/// unmodified seed.
 const STREAM: u64 = 0x5357_4152_4D00_0000;
-/// With a probability of 1 / `WHOLE`, a run keeps all clients and all kinds of faults.
+/// On average, one in every `WHOLE` runs includes all clients and all kinds of faults.
 const WHOLE: u64 = 8;
 /// Each client is omitted with a probability of 1 / `CLIENTS`.
 const CLIENTS: u64 = 5;

@@ -111,7 +111,7 @@ fn read(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> Read<Target> {
     if let Some(process) = scope.process_named(text) {
         return Ok(Target::Process(process));
     }
-    // A table's ID cannot also be the name of a client (see `ClientNames::read`).
+    // The ID of a table that defines several clients never collides with a client's name (see `ClientNames::read`).
     if let Some(crew) = scope.clients_of_table(text) {
         return Ok(Target::Role(Role::Clients(crew.to_vec())));
     }

@@ -155,7 +155,7 @@ pub(in crate::scenario) fn topic_name(item: &KeyItem<'_>, name: &str) -> Read<St
 }
 
 /// Returns the topics that the brokers create on first use, with their partition counts. The result is empty unless
-/// `auto.create.topics.enable` is set. A name that ends with a number is treated as a partition unless `[[topics]]` defines a topic
+/// `auto.create.topics.enable` is set. A name such as `orders-0` is treated as a partition name unless `[[topics]]` defines a topic
 /// with that name.
 pub(in crate::scenario) fn auto_created(root: &ReadTable<'_>, listed: &[NewTopic], cluster: &Cluster) -> Read<Vec<(String, u32)>> {
     if !cluster.config.auto_create_topics {

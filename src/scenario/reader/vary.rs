@@ -74,8 +74,8 @@ impl Scenario {
             }
         }
         let scenario = whole.or_else(|| read(&drawn))?;
-        // Keep the randomly chosen settings separate from the user's settings. The seed already reproduces the random settings, and
-        // the expected result is looked up by the user's settings only.
+        // Keep the randomly chosen settings separate from the user's settings. The random settings can be derived again from the
+        // seed, and only the user's settings determine which expected result applies.
         Some((Self { settings: self.settings.clone(), functions: self.functions, vary: Vec::new(), ..scenario }, drawn))
     }
 

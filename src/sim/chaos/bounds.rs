@@ -10,26 +10,27 @@
 //! data in a crash therefore restarts only after the committed metadata shows that it is fenced and not in any ISR. Until then, the
 //! broker's replicas may still count as in sync, or an in-flight AlterPartition request could add them to an ISR.
 //!
-//! If no other member of the ISR or ELR has a reliable disk, the broker restarts with all of its written data. The report then
-//! lists the disk as protected. The simulator also restores corrupted bytes, as well as pages that a failed sync left only in the
-//! page cache. A later power failure or read would otherwise lose that data. The last leader of a partition with an empty ISR is
-//! also protected. When a broker shuts down uncleanly, the controller removes it from the ELR regardless of its disk contents. The
-//! controller then falls back to the last leader (KIP-966).
+//! If no other member of the ISR or ELR has a reliable disk, the broker restarts with all of its written data. The run's report
+//! lists such a disk as protected from data loss. The simulator also restores corrupted bytes, as well as pages that a failed sync
+//! left only in the page cache. If those bytes and pages were not restored, a later power failure or read would lose them. If a
+//! partition's ISR is empty, the disk of its last leader is also protected from data loss. When a broker shuts down uncleanly, the
+//! controller removes it from the ELR regardless of its disk contents. With no ISR or ELR member left, the controller elects the
+//! partition's last known leader (KIP-966).
 //!
-//! With `protect = "none"`, a partition with a single replica loses whatever its disk loses. At most `min.insync.replicas - 1`
-//! replicas of a partition at a time may have a disk fault that can cause data loss.
+//! With `protect = "none"`, a partition with a single replica is not protected from data loss on its disk. At any given time, disk
+//! faults that can cause data loss may affect at most `min.insync.replicas - 1` replicas of a partition.
 //!
 //! **Voter disks.** A voter may lose data that it never synced. However, Raft relies on synced data. A committed log entry may be
 //! stored on only a bare majority of the voters, so the whole quorum can lose the entry if one disk loses it. If a voter may have
 //! lost synced data, its disk is replaced. The new disk has a new directory ID, so the simulated operator replaces the voter
-//! (KIP-853). Without `voter-uuid`, voters never lose synced data.
+//! (KIP-853). If the `voter-uuid` variant is disabled, random faults never make a voter lose synced data.
 //!
 //! **Suspect disks.** Some random disk faults can cause data loss. A disk is *suspect* while such a fault is active, and remains
-//! suspect if the fault has affected a disk call. The next crash then applies the fault's worst-case loss. After a short read, a
-//! failed sync or a sync that falsely reported success, the crash loses the unsynced data. After corruption or a misdirected write,
-//! the crash destroys all data on the disk. If a fault has affected a disk call, the simulated operator triggers that crash when
-//! the fault ends. In the meantime, no other replica of the same partitions may shut down uncleanly, because the controller would
-//! treat that replica as lost too.
+//! suspect if the fault has affected a disk call. When a server with a suspect disk next crashes, the disk loses as much data as
+//! the fault could possibly destroy. After a short read, a failed sync or a sync that falsely reported success, the crash loses the
+//! unsynced data. After corruption or a misdirected write, the crash destroys all data on the disk. If a fault has affected a disk
+//! call, the simulated operator crashes the server when the fault ends. Until that crash, no other broker that hosts the same
+//! partitions may shut down uncleanly, because the controller would treat that broker's replicas as lost too.
 //!
 //! **Consumers.** Any number of consumers may crash, pause or close.
 //!
@@ -50,9 +51,9 @@ use crate::time::Instant;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Restart {
     Now,
-    /// The broker must wait, because its replicas may still count as in sync.
+    /// The broker must not restart yet, because its replicas may still count as in sync.
     Later,
-    /// The broker has the last reliable replica of some partition, so its disk must keep its data.
+    /// The broker holds the last reliable replica of a partition, so it must restart without losing any data.
     WithoutLoss,
 }
 
@@ -162,7 +163,7 @@ impl Bounds<'_> {
             // A sole voter is allowed to be down, but its disk holds the only copy of the metadata.
             return sets.iter().all(|voters| voters.len() > 2) && self.setup.is_voter_uuid_on && self.quorum_can_miss(index);
         }
-        // A standby controller might be joining the quorum with its current directory ID.
+        // A standby controller must keep its disk, because it might be joining the quorum under that disk's directory ID.
         !is_lone_controller
     }
 
@@ -181,8 +182,8 @@ impl Bounds<'_> {
     }
 
     /// Returns whether a broker can safely shut down uncleanly. After an unclean shutdown, the controller treats the broker's
-    /// replicas as lost regardless of the disk's contents (KIP-966). The shutdown is therefore safe only if no other disk with the
-    /// same partitions is at risk of losing data.
+    /// replicas as lost regardless of the disk's contents (KIP-966). An unclean shutdown is therefore safe only if no other replica
+    /// of the broker's partitions is at risk of losing data.
     fn may_end_uncleanly(&self, index: ProcessIndex) -> bool {
         let ProcessId::Broker(broker) = self.id(index) else { return true };
         let suspects =
@@ -193,7 +194,7 @@ impl Bounds<'_> {
         let struck = suspects.with(broker);
         self.roles.partitions().filter(|(_, facts)| facts.replicas.contains(&broker)).all(|(partition, facts)| {
             let count = facts.replicas.iter().filter(|replica| struck.contains(**replica)).count();
-            // The count always includes this broker, so one affected replica must be allowed even with min.insync.replicas=1.
+            // `count` always includes this broker's replica, so allow a count of 1 even with min.insync.replicas=1.
             count < self.min_isr(partition, facts).max(2)
         })
     }
@@ -248,7 +249,8 @@ impl Bounds<'_> {
         if must_wait { Restart::Later } else { Restart::Now }
     }
 
-    /// Returns the worst-case data loss that a random disk fault can cause on a server. The server's next crash applies that loss.
+    /// Returns the worst-case data loss that a random disk fault can cause on a server. The data is lost when the server next
+    /// crashes.
     pub(in crate::sim) fn worst_loss(&self, index: ProcessIndex, fault: DiskFault) -> CrashKind {
         let is_voter = self.roles.voters().iter().any(|key| key.voter == self.id(index));
         match fault {

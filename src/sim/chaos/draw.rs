@@ -147,14 +147,14 @@ impl Draw<'_> {
         candidates.get(usize::try_from(drawn).ok()?).copied()
     }
 
-    /// Chooses the remote ends of the affected links, which are either all other processes or a random subset.
+    /// Chooses the peers whose links to the target are affected: either all other processes or a random subset of them.
     fn draw_peers(&mut self, victim: ProcessIndex, kind: ChaosKind) -> Vec<Target> {
         let others =
             self.bounds.setup.indexes().filter(|index| *index != victim).map(|index| self.bounds.id(index)).collect::<Vec<_>>();
         let mask = Odds::Range { low: 0, high: u64::MAX, quiet: 0 };
         let subject = Subject::of(self.bounds.id(victim)).about(kind as u64);
         let drawn = self.choices.choose(ChoiceKind::FaultTarget, subject, mask);
-        // The two lowest bits of the random value select all peers with a probability of 3/4.
+        // With a probability of 3/4, all peers are selected. The two lowest bits of the random value make this decision.
         // Otherwise, each remaining bit decides whether to select one peer, and at least one peer is always selected.
         let has_all = drawn % 4 != 3;
         let chosen = |number: &usize| has_all || (drawn >> (2 + *number % 62)) & 1 == 1;

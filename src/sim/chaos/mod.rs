@@ -1,8 +1,8 @@
 //! Random fault injection, limited to the failures that Kafka is designed to survive.
 //!
-//! A random crash happens either immediately or while the target process is handling its next input. The simulator decides which
-//! data a disk has lost when the process restarts. No random fault outlasts the `[chaos]` period, except that a controlled shutdown
-//! takes as long as it needs.
+//! A random crash happens either immediately or while the target process is handling its next input. When the process restarts, the
+//! simulator decides which data its disk lost in the crash. No random fault outlasts the `[chaos]` period, except that a controlled
+//! shutdown takes as long as it needs.
 //!
 //! Invariant: the time, kind, target and duration of a random fault are all determined by named random choices. Every random fault
 //! can therefore be rewritten as a scripted fault.
@@ -85,7 +85,7 @@ impl World {
         let Some(chaos) = self.setup.chaos.clone().filter(|_| self.faults.may_add_random()) else { return };
         // Schedule the next fault first, so that the sequence continues even if this fault has no eligible target.
         self.schedule_random_fault(&chaos, self.now);
-        // Calling `self.bounds()` would also borrow `self.choices`, so build the value by hand.
+        // Calling `self.bounds()` would also borrow `self.choices`, so construct `Bounds` directly.
         let bounds = Bounds { setup: &self.setup, slots: &self.slots, roles: &self.roles, chaos: &self.chaos, now: self.now };
         match (Draw { bounds, choices: &mut self.choices }).fault(&chaos) {
             None => {}

@@ -85,12 +85,12 @@ impl Entries {
         }
     }
 
-    /// Undoes an operation, and returns the length of the file that is removed or regains its old name as a result.
+    /// Undoes a directory operation. If this removes a file or restores a file's old name, returns the length of that file.
     pub(super) fn undo(&mut self, operation: Operation) -> u64 {
         match operation {
             Operation::Created(name) => self.take(name).map_or(0, |file| file.length()),
             Operation::Renamed { from, to, replaced } => {
-                // A fault may have removed the file.
+                // A fault may have deleted the file since it was renamed.
                 let Some(file) = self.take(to) else { return 0 };
                 let bytes = file.length();
                 self.put(from, file);

@@ -47,7 +47,7 @@ pub struct DiskRule {
 /// A disk call that was affected by a fault rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Faulted {
-    /// The affected file. For a directory sync, this path is a placeholder inside the directory.
+    /// The affected file. If the call synced a directory, the path names a placeholder file in that directory.
     pub file: FilePath,
     pub fault: DiskFault,
     /// The fault that added the rule.

@@ -1,6 +1,7 @@
 //! Simulates power failures.
 //!
-//! Each file keeps its synced prefix and some of its unsynced bytes. Each directory keeps a prefix of its unsynced operations.
+//! Each file keeps its synced prefix and some of its unsynced bytes. In each directory, the unsynced operations survive up to some
+//! point, and all later operations are lost.
 
 use std::sync::Arc;
 
@@ -78,7 +79,8 @@ fn lose_unsynced(folder: Folder, entries: &mut Entries, luck: &mut dyn PowerLuck
         losses.push(Loss { file, bytes: entries.undo(operation) });
     }
     for (name, file) in &mut entries.files {
-        // A power failure makes earlier corruption permanent, so `make_whole` restores only later changes.
+        // A power failure makes earlier corruption permanent, so `make_whole` can repair only the damage that occurs after the
+        // power failure.
         file.accept_faults();
         if file.is_durable() {
             continue;

@@ -49,8 +49,8 @@ impl SimDisk {
             | DiskFault::ShortRead
             | DiskFault::BitRot
             | DiskFault::Stalled => {
-                // The only remaining fault that can affect an append is a failed write (see `can_strike`). A failed write may leave
-                // a prefix of its bytes in the file.
+                // Of the faults in this match arm, only a failed write can affect an append (see `can_strike`). A failed write may
+                // leave a prefix of its bytes in the file.
                 let there = usize::try_from(strike.draw(0, (bytes.len() as u64).saturating_sub(1))).unwrap_or(0);
                 self.faults.note(file, strike, None);
                 self.put(file, bytes.slice(..there))?;

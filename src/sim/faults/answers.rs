@@ -1,8 +1,8 @@
 //! Response faults, which make a broker reject a client's request, disconnect instead of responding, or respond late.
 //!
 //! The outcome of a call is decided when the server reads the request, so calls are counted in the order in which they are served.
-//! A rejected request never reaches the broker's state machine. Any other request is processed normally, and the fault is applied
-//! when the response leaves the server.
+//! A rejected request never reaches the broker's state machine. A request that is not rejected is processed normally, and the fault
+//! is applied when the response leaves the server.
 //!
 //! Overlapping response faults all take effect. Delays are added together. If two faults would both reject or drop the same call,
 //! the second fault applies to the next call instead.
@@ -129,7 +129,7 @@ impl AnswerFaults {
     /// Marks the response to a multi-request call as ready. Returns whether a fault may affect the response.
     pub(in crate::sim) fn end_call(&mut self, connection: ConnectionNumber) -> bool {
         let is_struck = self.struck.get_mut(&connection).is_some_and(|harm| {
-            // The rejection has already been applied.
+            // Clear the rejection, because the call has already been rejected.
             harm.refusal = None;
             *harm != CallHarm::default()
         });
@@ -150,8 +150,8 @@ impl AnswerFaults {
         self.calls.remove(&connection);
     }
 
-    /// Discards the state of a terminated server and of the connections that match `is_over`. Returns the server's delayed
-    /// responses, which will never be sent.
+    /// Discards the response fault state of a terminated server and of each connection for which `is_over` returns true. Returns
+    /// the server's delayed responses, which will never be sent.
     fn end_server(&mut self, server: ProcessIndex, is_over: impl Fn(ConnectionNumber) -> bool) -> Vec<Outgoing> {
         self.struck.retain(|number, _| !is_over(*number));
         self.calls.retain(|number, _| !is_over(*number));
@@ -187,7 +187,8 @@ impl World {
     /// its error response and must not reach the state machine.
     pub(in crate::sim) fn refuses(&mut self, server: ProcessIndex, request: &Request, reply_to: ReplyTo, delivered: Step) -> bool {
         let ReplyTo { client, connection, purpose, correlation, origin } = reply_to;
-        // Response faults apply only to client requests that expect a response. Traffic between brokers is covered by link faults.
+        // Response faults apply only to client requests that expect a response. To disrupt traffic between brokers, use a link
+        // fault.
         if !matches!(client, ProcessId::Client(_)) || !wants_answer(request) {
             return false;
         }

@@ -41,8 +41,8 @@ impl World {
         let subject = Subject::of(self.id(index)).about(spec.kind as u64);
         let odds = Odds::Range { low: 0, high: u64::MAX, quiet: 0 };
         let luck = self.choices.choose(ChoiceKind::DiskFault, subject, odds);
-        // Account for the worst-case data loss immediately. The limits on random faults must reflect this loss even before the
-        // fault has affected any disk call.
+        // Record the fault's worst-case data loss as soon as the fault starts. The limits on random faults must take the possible
+        // loss into account even before the fault has affected any disk call.
         if is_random(id) {
             let worst_loss = self.bounds().worst_loss(index, spec.kind);
             self.slots[index].disk_fault = Some(RandomDiskFault { fault: id, worst_loss });

@@ -94,8 +94,8 @@ impl LinkFaults {
                 continue;
             }
             // A single random choice decides whether the message is affected, and the resulting event names a single fault. The
-            // probabilities of overlapping faults are therefore not added. The fault with the highest probability applies, and ties
-            // go to the first fault.
+            // probabilities of overlapping faults are therefore not summed. The fault with the highest probability applies, and
+            // ties go to the first fault.
             let likelier = |old: Option<(FaultIndex, u32)>, ppm| old.filter(|(_, old)| *old >= ppm).or(Some((*fault, ppm)));
             match *effect {
                 LinkEffect::Cut => {}

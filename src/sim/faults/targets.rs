@@ -34,8 +34,8 @@ impl Targets<'_> {
         targets.iter().chain(others).map(ids).collect()
     }
 
-    /// Returns a process that currently matches both ends of a link fault. This overlap is possible if one end is specified as a
-    /// role.
+    /// Returns a process that currently matches both ends of a link fault. A process can match both ends if one end is specified as
+    /// a role.
     pub(crate) fn on_both_sides(&self, action: &FaultAction) -> Option<ProcessId> {
         let (from, to) = action.sides()?;
         let to = self.resolve_all(to);

@@ -4,7 +4,7 @@
 //!
 //! * `plain` is a simple loop.
 //! * `inline` runs the same loop in a madsim task. madsim intercepts the system clock and random number generator. If a state
-//!   machine uses either of them, the trace hash differs from the hash on the `plain` host.
+//!   machine uses the system clock or random number generator, the `inline` and `plain` hosts produce different trace hashes.
 //! * `nodes` runs each process as a madsim node whose task owns the state machine. A crash kills the node.
 //!
 //! The `inline` and `nodes` hosts require `--cfg madsim` and the `madsim` feature. In other builds, [`HostKind::available`] returns
@@ -72,7 +72,7 @@ pub struct RunSummary {
     /// The elapsed simulated time.
     pub simulated: Duration,
     pub faults: Vec<FaultEffect>,
-    /// The pinned choices that never came up during the run.
+    /// The pinned choices that the run never used.
     pub unmet_pins: Vec<Pin>,
     /// The panic message, if a failed state machine assertion ended the run.
     pub failed_assertion: Option<String>,
@@ -106,7 +106,8 @@ impl HostKind {
         }
     }
 
-    /// Checks that this build includes the host. If the host is missing, returns an error message that names the fallback.
+    /// Checks that this build supports this kind of host. If it does not, returns an error message that says which host to use
+    /// instead.
     pub fn available(self) -> Result<Self, &'static str> {
         match self {
             Self::Inline | Self::Nodes if cfg!(not(all(madsim, feature = "madsim"))) => {

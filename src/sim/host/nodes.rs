@@ -1,7 +1,8 @@
 //! Runs each process as a madsim node whose task owns the state machine, so that no in-memory state can survive a crash.
 //!
 //! A crash kills the node, which drops the task and its state machine. madsim drops a killed task only when the task is next
-//! scheduled, so the host waits for the drop. A restart builds a new state machine from the contents of the disk.
+//! scheduled, so the host waits until the task has been dropped. A restart builds a new state machine from the contents of the
+//! disk.
 //!
 //! Invariant: at most one task is runnable at any time, so madsim's randomized scheduling has no effect.
 

@@ -15,7 +15,7 @@ const BATCH: usize = 1_024;
 /// The maximum number of batches that can be queued for the observer.
 const BATCHES: usize = 16;
 
-/// The sending end of the event channel, which runs inside madsim.
+/// The sending end of the event channel. The sender is used inside the madsim runtime.
 pub(super) struct EventSender {
     batch: Vec<LocatedEvent>,
     channel: SyncSender<Vec<LocatedEvent>>,
