@@ -64,7 +64,7 @@ struct Both {
 }
 
 impl Node {
-    /// Creates a server that has not started yet. The server reads its disk in its first step.
+    /// Creates a server that has not started yet. The server loads its state from disk in its first simulation step.
     #[must_use]
     pub fn new(setup: Arc<NodeSetup>) -> Self {
         Self::with_rules(setup, Rules::default())
@@ -206,7 +206,8 @@ impl Machine for Both {
                     self.broker.step(Input::Deadline, cx);
                 }
             }
-            // Shut down the broker first. A controlled shutdown needs the active controller, which may be in this process.
+            // Shut down the broker first. A broker's controlled shutdown requires the active controller, which may be running in
+            // the same process.
             Input::Command(command) => self.broker.step(Input::Command(command), cx),
         }
         self.hand_over(cx);

@@ -68,7 +68,7 @@ pub(super) fn classic_group_from(id: &GroupId, handover: &ClassicHandover, ctx: 
     let value = GroupMetadataValue {
         generation: handover.generation,
         protocol: Some(handover.protocol.clone()),
-        // Any member can be the group leader, because the role only matters in the next rebalance.
+        // Any member can be the group leader, because the leader has nothing to do until the next rebalance.
         leader: handover.members.first().map(|member| member.member.clone()),
         changed_at: ctx.wall(),
         members: handover.members.iter().map(member).collect(),

@@ -28,7 +28,7 @@ pub struct StoredOffset {
 /// The starting point of the retention period for a group's offsets (KIP-211), based on Kafka's `OffsetExpirationCondition`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExpirationBase {
-    /// The retention period of all offsets starts when the group became empty. The value is that point in time.
+    /// The retention period of all offsets starts at the given time, which is when the group became empty.
     Since(Timestamp),
     /// The retention period of each offset starts when that offset is committed.
     SinceCommit,

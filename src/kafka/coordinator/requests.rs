@@ -1,8 +1,8 @@
 //! Routes JoinGroup, SyncGroup, Heartbeat, LeaveGroup and ConsumerGroupHeartbeat requests to their groups.
 //!
-//! A group uses either the classic protocol or the consumer protocol at any given time, and that protocol decides how to handle the
-//! request. The coordinator then appends the resulting records, updates the timers and sends the responses. During a rolling
-//! upgrade, a consumer-protocol group can also contain classic members (KIP-848).
+//! A group uses either the classic protocol or the consumer protocol at any given time, and the implementation of that protocol
+//! handles the group's requests. The coordinator then appends the resulting records, updates the timers and sends the responses.
+//! During a rolling upgrade, a consumer-protocol group can also contain classic members (KIP-848).
 //!
 //! Source: Kafka's `GroupCoordinatorService` and `GroupMetadataManager`.
 
@@ -183,8 +183,8 @@ impl GroupCoordinator {
         }
     }
 
-    /// Creates a classic group when its first member joins. Returns UNKNOWN_MEMBER_ID if the member already has an ID. Such an ID
-    /// can only come from an earlier group with the same name.
+    /// Creates a classic group when its first member joins. Returns UNKNOWN_MEMBER_ID if the member already has an ID. A member can
+    /// have an ID at this point only if it belonged to an earlier group with the same name.
     fn create_classic_group(
         &mut self,
         shard_id: TopicPartition,
@@ -261,7 +261,8 @@ impl GroupCoordinator {
         let (decision, response) = decision.split();
         let reply = PendingReply { reply_to, response, request: request.clone().into() };
         self.apply_decision_and_reply(shard_id, id, decision, reply, ctx)?;
-        // Record the reported partitions last, because a new member exists only after its records have been applied.
+        // Store the member's list of owned partitions last, because a new member is not in the group until its records have been
+        // applied.
         if let (Some(Group::Consumer(group)), Some(owned)) = (self.shard_mut(shard_id).groups.get_mut(id), &request.owned) {
             group.note_reported(&request.member, owned);
         }
@@ -295,7 +296,7 @@ impl GroupCoordinator {
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<Option<Offset>, ErrorCode> {
         // A migration writes the old group's tombstone and the new group's records in one batch. A coordinator that replays the log
-        // therefore always finds the group under exactly one protocol.
+        // therefore always sees either the old group or the new group, never both or neither.
         let was_classic = matches!(self.shard_mut(shard_id).groups.get(id), Some(Group::Classic(_)));
         let mut records: Vec<GroupRecord> = if was_classic { vec![GroupRecord::Classic(id.clone(), None)] } else { Vec::new() };
         records.extend(decision.records.iter().map(|record| GroupRecord::Consumer(id.clone(), record.clone())));
@@ -308,7 +309,7 @@ impl GroupCoordinator {
         let before = self.shard_mut(shard_id).groups.get(id).map(Group::status);
         if was_classic && let Some(group) = self.shard_mut(shard_id).groups.remove(id) {
             self.cancel_timers(id, &group);
-            // Force the members that have pending requests to rejoin, so that the upgraded group handles their requests.
+            // Reject the pending requests, so that their senders rejoin the upgraded group.
             reject_waiting_members(group, ErrorCode::RebalanceInProgress, ctx);
         }
         for record in &records {

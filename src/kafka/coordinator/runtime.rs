@@ -86,7 +86,8 @@ pub(super) struct ParkedWrite<W> {
     pub(super) partition: TopicPartition,
     /// The offset after the written records. The write is committed when the high watermark reaches this offset.
     pub(super) end: Offset,
-    /// The event that caused the write. Any events emitted when the write commits are also traced back to this event.
+    /// The event that caused the write. The trace also records this event as the cause of any events emitted when the write
+    /// commits.
     pub(super) trail: Trail,
     pub(super) on_commit: W,
 }
@@ -141,7 +142,8 @@ impl<S: ShardState> Runtime<S> {
         ctx: &CoordinatorContext<'_, '_>,
     ) -> bool {
         let Some(log) = ctx.partitions.get(partition).map(Partition::log) else { return false };
-        // Load only up to the current log end, because this coordinator applies its own later writes directly.
+        // Load only up to the current log end, because this coordinator writes all later records itself and does not need to replay
+        // them.
         let loading = Some(Loading { next: log.start_offset(), end: log.end_offset() });
         self.shards.insert(partition.partition, CoordinatedPartition { epoch, loading, shard });
         self.timers.set(RuntimeTimer::Load(partition.partition).into(), ctx.mono(), ctx.trail());
@@ -160,7 +162,8 @@ impl<S: ShardState> Runtime<S> {
         Some((released.shard, lost.into_iter().map(|(_, write)| write).collect()))
     }
 
-    /// Checks that this broker serves the partition. Returns NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS otherwise.
+    /// Returns NOT_COORDINATOR if this broker does not coordinate the partition, or COORDINATOR_LOAD_IN_PROGRESS if the partition
+    /// is still loading.
     pub(super) fn serves(&self, partition: PartitionIndex) -> Result<(), ErrorCode> {
         match self.shards.get(&partition) {
             None => Err(ErrorCode::NotCoordinator),
@@ -197,8 +200,8 @@ impl<S: ShardState> Runtime<S> {
         self.writes.iter().filter(|(_, write)| is_committed(write)).map(|(number, _)| *number).collect()
     }
 
-    /// Removes a committed write from the pending writes. Subsequent events are traced back to the event that caused the write.
-    /// Returns `None` if the write was already completed as a side effect of another write.
+    /// Removes a committed write from the pending writes. The trace attributes subsequent events to the event that caused the
+    /// write. Returns `None` if the write was already completed as a side effect of another write.
     pub(super) fn take_committed(&mut self, number: u64, ctx: &mut CoordinatorContext<'_, '_>) -> Option<ParkedWrite<S::Write>> {
         self.timers.cancel(RuntimeTimer::Commit(number).into());
         let write = self.writes.remove(&number)?;

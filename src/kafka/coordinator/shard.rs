@@ -50,8 +50,8 @@ impl Group {
         }
     }
 
-    /// Returns the partitions that each member may own. For a consumer-protocol group, the result includes partitions that the
-    /// member has not revoked yet.
+    /// Returns the partitions that each member is currently allowed to own. For a consumer-protocol group, the result includes
+    /// partitions that the member has not revoked yet.
     pub(super) fn assignment(&self, topics: &TopicsView) -> AssignmentFacts {
         match self {
             Self::Classic(group) => classic_assignment(group, topics),
@@ -170,8 +170,8 @@ impl CoordinatorShard {
         let is_deletion = matches!(consumer_record, ConsumerRecord::Group(None));
         let group = self.groups.entry(id.clone());
         let group = group.or_insert_with(|| Group::Consumer(Box::new(ConsumerGroup::new(id.clone()))));
-        // If a classic group receives a consumer-protocol record, the group has been upgraded. A tombstone deletes a group only if
-        // both belong to the same protocol.
+        // A consumer-protocol record for a classic group means that the group has been upgraded. A consumer-protocol tombstone
+        // never deletes a classic group.
         if let Group::Classic(_) = group {
             if is_deletion {
                 return;
@@ -190,7 +190,8 @@ impl CoordinatorShard {
     /// Applies an offset commit record or its tombstone.
     pub(super) fn apply_offset(&mut self, record: &GroupRecord) {
         let GroupRecord::Offset(id, partition, value) = record else { return };
-        // A tombstone must not create an entry, because an empty entry would be listed as a group.
+        // A tombstone must not add a group to the `offsets` map, because the coordinator would then list a group that does not
+        // exist.
         if value.is_none() && !self.offsets.contains_key(id) {
             return;
         }
@@ -203,8 +204,8 @@ impl CoordinatorShard {
         }
     }
 
-    /// Removes a deleted group's offset entry if the entry is empty. If a deleted group still has offsets, it becomes a simple
-    /// (offsets-only) group.
+    /// Removes a deleted group from the `offsets` map if the group has no committed offsets. If a deleted group still has offsets,
+    /// it becomes a simple (offsets-only) group.
     pub(super) fn remove_if_without_offsets(&mut self, record: &GroupRecord) {
         let (GroupRecord::Classic(id, None) | GroupRecord::Consumer(id, ConsumerRecord::Group(None))) = record else { return };
         if self.offsets.get(id).is_some_and(GroupOffsets::is_empty) {

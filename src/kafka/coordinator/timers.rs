@@ -80,7 +80,8 @@ impl GroupCoordinator {
             | CoordinatorTimer::Commit(_) => None,
         };
         let Some(decision) = decision else { return };
-        // Retry if the member's removal cannot be written now. Otherwise the member's partitions would never be reassigned.
+        // If the records that remove the member cannot be appended, retry later. Otherwise the member's partitions would never be
+        // reassigned.
         if self.apply_decision(shard_id, id, decision, ctx).is_err() {
             let retry_at = ctx.mono().plus(ctx.config.group_consumer_heartbeat_interval);
             self.runtime.timers.set(timer.clone(), retry_at, ctx.trail());
@@ -223,8 +224,9 @@ impl GroupCoordinator {
         self.write_tombstones(shard_id, tombstones, ctx);
     }
 
-    /// Writes offset and group tombstones, splitting them into batches that fit within `max.message.bytes`. Each tombstone can
-    /// carry an event to emit on commit. If a write fails, the next expiry check retries the remaining tombstones.
+    /// Writes offset and group tombstones, splitting them into batches that fit within `max.message.bytes`. Each tombstone can be
+    /// paired with a trace event, which is emitted when the tombstone is committed. If a write fails, the next expiry check retries
+    /// the remaining tombstones.
     ///
     /// Source: Kafka's `cleanupGroupMetadata`, which is also not atomic.
     fn write_tombstones(

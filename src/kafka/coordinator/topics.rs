@@ -31,7 +31,7 @@ impl TopicsView {
         }
     }
 
-    /// Returns the number of updates so far. An unchanged version means that no topic has changed.
+    /// Returns the metadata version, which counts the updates to this view. If the version is unchanged, no topic has changed.
     #[must_use]
     pub fn version(&self) -> u64 {
         self.version

@@ -80,8 +80,8 @@ impl GroupCoordinator {
             batch.append(now, Some(&key), value.as_deref(), &[]);
         }
         let end = ctx.append(shard_id, &stamp_transactional(&batch.build(), request.transaction.producer))?;
-        // Mark the offsets as pending before the batch is committed, because the partition's next owner must start waiting
-        // immediately.
+        // Mark the offsets as pending before the batch is committed, so that a consumer that takes over the partition waits for the
+        // transaction's outcome instead of fetching a stale offset.
         self.shard_mut(shard_id).pending_offsets.entry(request.transaction.producer.id).or_default().extend(pending);
         let reply = PendingReply { reply_to, response, request: request.clone().into() };
         self.park(shard_id, end, OnCommit::Reply { reply, also: Vec::new() }, ctx);

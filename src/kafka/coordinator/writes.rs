@@ -236,7 +236,7 @@ impl GroupCoordinator {
 
     fn complete_write(&mut self, write: ParkedWrite, ctx: &mut CoordinatorContext<'_, '_>) {
         match write.on_commit {
-            // If the writes span several partitions, the reply waits for each partition in turn.
+            // If the writes span several partitions, wait for each write to commit before responding.
             OnCommit::Reply { reply, mut also } => match also.pop() {
                 Some((shard_id, end)) => self.park(shard_id, end, OnCommit::Reply { reply, also }, ctx),
                 None => ctx.reply(reply.reply_to, reply.response),

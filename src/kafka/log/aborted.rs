@@ -20,7 +20,8 @@ pub(crate) fn misreported(batches: &[Bytes], aborted: &[(ProducerId, Offset)]) -
         let Some(producer) = header.producer_id.filter(|_| header.attributes.is_transactional()) else { continue };
         let (since, open) = producers.entry(producer).or_default();
         if !header.attributes.is_control() {
-            // The cleaner can empty a producer's last batch and remove the marker that follows it, so ignore empty batches.
+            // Ignore empty batches, because the cleaner can remove all records from a producer's last batch and then remove the
+            // marker that follows the batch.
             *open = open.or(Some(header).filter(|header| header.count > 0));
             continue;
         }

@@ -27,17 +27,17 @@ pub struct LogDump {
     pub segments: Vec<SegmentDump>,
     /// The leader epoch checkpoint, or `None` if the file does not exist.
     pub epochs: Option<Result<Vec<EpochEntry>, StorageError>>,
-    /// The log's entry in the recovery point checkpoint. All records below this offset have been flushed.
+    /// The recovery point that the checkpoint file stores for this log. All records below this offset have been flushed.
     pub recovery_point: Option<Offset>,
-    /// The log's entry in the high watermark checkpoint.
+    /// The high watermark that the checkpoint file stores for this log.
     pub high_watermark: Option<Offset>,
-    /// The log's entry in the log start offset checkpoint.
+    /// The log start offset that the checkpoint file stores for this log.
     pub log_start: Option<Offset>,
     /// All files in the partition directory, sorted by name.
     pub files: Vec<FileDump>,
 }
 
-/// A file and the parts of it that a power failure could lose.
+/// Describes a file, including the parts that a power failure could lose.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileDump {
     pub path: FilePath,

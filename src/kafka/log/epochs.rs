@@ -97,8 +97,8 @@ impl EpochCache {
         self.entries.last().filter(|_| has_changed).copied()
     }
 
-    /// Removes the epochs that end at or before the offset `start`. If an epoch contains that offset, the epoch's start offset is
-    /// raised to `start`. Returns whether the cache changed.
+    /// Removes the epochs that end at or before the offset `start`. If `start` falls within an epoch, that epoch's start offset is
+    /// advanced to `start`. Returns whether the cache changed.
     pub(super) fn truncate_from_start(&mut self, start: Offset) -> bool {
         let below = self.entries.partition_point(|entry| entry.start < start);
         let Some(last_below) = below.checked_sub(1) else { return false };

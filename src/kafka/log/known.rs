@@ -8,13 +8,13 @@ use tribunal_model::ids::Offset;
 /// The log metadata that is stored outside the partition directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Known {
-    /// The offset from the high watermark checkpoint.
+    /// The high watermark, as stored in its checkpoint file.
     pub high_watermark: Offset,
-    /// The offset from the recovery point checkpoint. All records below this offset have been flushed.
+    /// The recovery point, as stored in its checkpoint file. All records below this offset have been flushed.
     pub recovery_point: Offset,
-    /// The offset from the log start offset checkpoint.
+    /// The log start offset, as stored in its checkpoint file.
     pub log_start: Offset,
-    /// The end offset of the last cleaning pass, as stored in the cleaner checkpoint. The value is `None` if the log has never been
+    /// The end offset of the last cleaning pass, as stored in the cleaner checkpoint, or `None` if the log has never been
     /// cleaned.
     pub cleaned: Option<Offset>,
     /// Whether the last shutdown was clean, which implies that all data was flushed.

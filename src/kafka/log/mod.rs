@@ -17,8 +17,9 @@
 //! The log also tracks the recent batches and the open transaction of each producer. The leader uses this producer state to detect
 //! duplicates and to compute the last stable offset. The metadata log in the `raft` module uses the same implementation.
 //!
-//! Invariant: the disk contains exactly the bytes that were appended. Memory holds only positions and other metadata that can be
-//! rebuilt from the disk. There are no gaps between segments, but offsets may be missing within a segment.
+//! Invariant: the disk contains exactly the bytes that were appended. The in-memory state consists only of batch positions and
+//! other metadata that can be rebuilt from the files. There are no gaps between segments, but offsets may be missing within a
+//! segment.
 //!
 //! Not modeled: the transaction index, because its content can be derived from the transaction markers.
 //!

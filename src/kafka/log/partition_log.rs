@@ -1,8 +1,9 @@
 //! The log of one replica, and the code that appends to it.
 //!
 //! A leader validates each batch and assigns its offsets and leader epoch, whereas a follower appends fetched batches unchanged.
-//! Both use the same write path, which persists a new leader epoch, rolls the active segment if necessary, writes the batch and
-//! updates the indexes. The `reading`, `flushing` and `fence` modules implement reads, flushes and the handling of disk failures.
+//! Leaders and followers use the same write path, which persists a new leader epoch, rolls the active segment if necessary, writes
+//! the batch and updates the indexes. The `reading`, `flushing` and `fence` modules implement reads, flushes and the handling of
+//! disk failures.
 //!
 //! Invariant: there are no gaps between segments, only the last segment is appended to, and the log end offset is the offset after
 //! the last batch. Offsets may be missing within a segment if compaction removed them on this replica or on the leader. The trace
@@ -211,8 +212,8 @@ impl PartitionLog {
             stamp(&valid.header, batch, Stamp { base_offset: base, leader_epoch: epoch, timestamp_type, max_timestamp });
         let facts = Arc::new(facts_of(&header, &bytes).map_err(|_| ErrorCode::InvalidRecord)?);
 
-        // Ignore the producer epoch here. The producer may have an open transaction that its coordinator does not know about. In
-        // that case, the transaction stays open and this batch becomes part of it.
+        // Ignore the producer epoch here. The producer may have an open transaction that its coordinator does not know about. Such
+        // a hanging transaction stays open and includes the new batch.
         let is_open = |producer| self.producers.state(producer).is_some_and(|state| state.open_since.is_some());
         let was_open = new.is_none_or(|new| is_open(new.id));
         self.write(&header, bytes, LogFact::RecordsAppended { partition, batch: facts }, cx).map_err(storage_error)?;
@@ -224,7 +225,7 @@ impl PartitionLog {
         Ok(Appended { base, last: header.last_offset(), log_append_time, is_repeated: false })
     }
 
-    /// Returns the offsets of the original batch as the result of appending a duplicate.
+    /// Builds the append result for a duplicate batch, using the offsets of the original batch.
     fn recognise(&self, repeated: &Produced, cx: &mut Context<'_>) -> Appended {
         let Produced { base, last, timestamp, .. } = *repeated;
         cx.emit(LogFact::BatchRecognised { partition: self.partition(), base, last, producer: repeated.id });
@@ -242,8 +243,8 @@ impl PartitionLog {
         }
     }
 
-    /// Rebuilds the producer state from the batches in the log. `before` supplies the state of producers whose batches have been
-    /// deleted.
+    /// Rebuilds the producer state from the batches in the log. If all of a producer's batches have been deleted, its state is
+    /// copied from the earlier state `before`.
     pub(super) fn rebuild_producers(&mut self, before: &Producers) {
         let mut producers = Producers::of(self.segments().flat_map(Segment::produced));
         producers.complete(before, self.end_offset());
@@ -295,7 +296,7 @@ impl PartitionLog {
         let epoch = header.leader_epoch.expect("leaders set the leader epoch, and followers reject batches without one");
         assert!(header.base_offset >= self.end_offset(), "log offsets must be increasing");
         // Persist the epoch before writing its first record. After a crash, the checkpoint may then contain an extra epoch, which
-        // recovery removes. The checkpoint never lacks an epoch (`LeaderEpochFileCache.assign`).
+        // recovery removes. The checkpoint therefore lists every epoch that appears in the log (`LeaderEpochFileCache.assign`).
         if self.latest_epoch() != Some(epoch) {
             self.advance_epoch(epoch, header.base_offset, cx)?;
         }
@@ -319,8 +320,8 @@ impl PartitionLog {
         Arc::make_mut(&mut self.active).close(cx)?;
         next.create(cx)?;
         self.write_producer_snapshot(cx)?;
-        // Later fetches and retention rely on the files of both segments, but a power failure could still lose their directory
-        // entries.
+        // Fetches and retention need the files of both the closed segment and the new segment. Until the directory is flushed, a
+        // power failure could lose those files.
         self.is_folder_unsynced = true;
         let closed = std::mem::replace(&mut self.active, Arc::new(next));
         closed.probe_indexes(self.partition(), cx);
@@ -341,8 +342,8 @@ impl PartitionLog {
 
     /// Adds an epoch to the leader epoch cache. All new epochs go through this method.
     ///
-    /// An epoch starts at its first batch, which may lie beyond the log end offset. Such a gap means that compaction has removed
-    /// batches, and the removed batches may have belonged to other epochs.
+    /// An epoch starts at the base offset of its first batch, which may be greater than the current log end offset. A gap before
+    /// that batch means that compaction has removed batches, and the removed batches may have belonged to other epochs.
     fn advance_epoch(&mut self, epoch: LeaderEpoch, start: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let mut epochs = self.epochs.clone();
         if let Some(newest) = epochs.assign(epoch, start) {

@@ -17,7 +17,8 @@ use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::time::Timestamp;
 
 impl Segment {
-    /// Looks up the segment's middle offset and the timestamp of its last batch. Does nothing if the segment is empty.
+    /// Checks the indexes with two lookups: one for the offset in the middle of the segment, and one for the timestamp of the last
+    /// batch. Does nothing if the segment is empty.
     pub(super) fn probe_indexes(&self, partition: TopicPartition, cx: &mut Context<'_>) {
         let Some(last) = self.batches().last().copied() else { return };
         let middle = Offset(self.base().0.midpoint(last.last().0));

@@ -44,8 +44,8 @@ pub(super) struct Produced {
     pub(super) epoch: ProducerEpoch,
     /// The sequence number of the first record, or `None` for a transaction marker.
     pub(super) first: Option<Sequence>,
-    /// Whether the batch is a data batch of a transaction. This flag is false for a marker, even after the cleaner has removed the
-    /// marker's control record.
+    /// Whether the batch is a data batch of a transaction. This flag is false for the batch of a transaction marker, even if the
+    /// cleaner has emptied that batch.
     pub(super) is_transactional: bool,
     /// The outcome of the transaction, if the batch is a transaction marker.
     pub(super) marker: Option<EndMarker>,
@@ -222,8 +222,8 @@ impl Producers {
         state.batches.push_back(new);
     }
 
-    /// Adds each producer that appears in `older` but is missing from this state. Such a producer may still resend batches that
-    /// have been deleted from the log. Batches at or above offset `end` are ignored.
+    /// Adds each producer that appears in `older` but is missing from this state. These producers must be remembered because they
+    /// may resend batches that have been deleted from the log. Batches at or above offset `end` are ignored.
     pub(super) fn complete(&mut self, older: &Self, end: Offset) {
         for (id, state) in &older.states {
             let mut state = ProducerEntry { open_since: None, ..state.clone() };
@@ -264,7 +264,7 @@ impl Producers {
         let later = self.ended.get(begin..).unwrap_or_default();
         let mut aborted: Vec<_> =
             later.iter().filter(|ended| ended.is_aborted && ended.first < to).map(|ended| (ended.id, ended.first)).collect();
-        // Consumers process the list in log order.
+        // Sort the aborted transactions by first offset, because consumers process them in log order.
         aborted.sort_unstable_by_key(|(_, first)| *first);
         aborted
     }

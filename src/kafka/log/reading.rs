@@ -12,7 +12,7 @@
 //! corruption. After receiving a corrupt base offset, a consumer would continue from an offset that does not exist. A follower
 //! would discard every epoch newer than the corrupt epoch (`LeaderEpochFileCache.assign`), and would lose the information that it
 //! needs to truncate correctly. This log keeps the base offset and leader epoch of each batch in memory and verifies them on every
-//! read. A flipped bit in either field is therefore detected like any other corruption.
+//! read. A flipped bit in the base offset or the leader epoch is therefore detected like any other corruption.
 
 use bytes::Bytes;
 

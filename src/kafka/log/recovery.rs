@@ -71,7 +71,7 @@ impl PartitionLog {
         let is_whole = known.was_clean && scan.torn_bytes == 0;
         if !is_whole {
             // Flush the directory so that deleted segments cannot reappear after new records have been appended. The flush also
-            // covers segments that were deleted just before the crash.
+            // persists any segment deletions that happened just before the crash.
             location.sync_folder(cx)?;
         }
         let (batches, torn_bytes) = (std::mem::take(&mut scan.batches), scan.torn_bytes);
@@ -87,8 +87,8 @@ impl PartitionLog {
                     active: Arc::new(active),
                     epochs: EpochCache::default(),
                     producers: Arc::default(),
-                    // Only a flush may advance the recovery point. If recovery advanced that offset and the broker crashed before
-                    // the next flush, the unflushed segments would never be verified (`LogLoader.recoverLog`).
+                    // Only a flush may advance the recovery point. If log recovery advanced the recovery point and the broker
+                    // crashed before the next flush, the unflushed segments would never be verified (`LogLoader.recoverLog`).
                     flushed: if is_whole { end } else { known.recovery_point.max(base).min(end) },
                     flushed_at: cx.mono(),
                     is_folder_unsynced: false,

@@ -7,8 +7,8 @@
 //!
 //! Source: `LocalLog.deleteSegmentFiles`.
 //!
-//! Kafka differs: Kafka needs the delay for fetches that are still sending data from the file. In the simulator, each response has
-//! a copy of the bytes, so the delay only consumes disk space.
+//! Kafka differs: Kafka delays the deletion because a fetch response may still be reading from the file. In the simulator, each
+//! response has a copy of the bytes, so the only effect of the delay is that disk space is freed later.
 
 use std::ops::Range;
 use std::sync::Arc;

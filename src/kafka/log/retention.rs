@@ -17,7 +17,7 @@
 //! Source: `UnifiedLog.deleteOldSegments`, `deletableSegments`; KIP-33 (record timestamps instead of file times), KIP-107 (log
 //! start offset).
 //!
-//! These rules have the same surprising consequences as in Kafka. A record with a future timestamp prevents the deletion of its
+//! As in Kafka, time-based retention can have surprising effects. A record with a future timestamp prevents the deletion of its
 //! segment and all later segments. A record with an old timestamp can be deleted immediately, and a clock that jumps forward can
 //! empty the log.
 
@@ -32,7 +32,7 @@ use tribunal_model::event::{LogFact, RetentionFacts, RetentionReason};
 use tribunal_model::ids::Offset;
 use tribunal_model::time::{Duration, Timestamp};
 
-/// The values that retention needs from outside the log.
+/// The inputs to a retention check that are not stored in the log itself.
 #[derive(Clone, Copy, Debug)]
 pub struct RetentionView {
     /// The high watermark. Only segments that lie entirely below this offset are deleted.

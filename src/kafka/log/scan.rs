@@ -10,15 +10,16 @@
 //!   or if a segment's first batch does not match the file name.
 //!
 //! A valid log never has gaps between segments. Offsets can be missing within a segment only if compaction removed them, and in
-//! that case the partition directory contains a `sparse` marker file. The marker prevents recovery from mistaking a lost batch or a
-//! corrupt offset for the result of compaction.
+//! that case the partition directory contains a `sparse` marker file. If the marker file is absent, recovery knows that an offset
+//! gap was caused by a lost batch or a corrupt offset, not by compaction.
 //!
 //! Source: `LogLoader.loadSegmentFiles`, `recoverLog`, `LogSegment.recover`, `sanityCheck`.
 //!
 //! Kafka differs: Kafka reads only the indexes of a trusted segment, so it does not notice a gap, a misplaced segment or a corrupt
 //! header until a client reads that part of the log. This implementation keeps the position of every batch in memory and therefore
 //! reads all batches at startup. If a segment loses unflushed data and then ends exactly at a batch boundary, Kafka keeps the
-//! following segments, whereas this implementation ends the log at the gap. Kafka also allows missing offsets in every log.
+//! following segments, whereas this implementation ends the log at the gap. Kafka also accepts offset gaps in any log, even a log
+//! that has never been compacted.
 
 use std::sync::Arc;
 
@@ -92,8 +93,8 @@ impl Scan {
         self.segments.last().map(Segment::end)
     }
 
-    /// Reads the segments in order. If the log is not rejected, this method then truncates any unreadable data and repairs the
-    /// indexes.
+    /// Reads the segments in order. Unless the log is rejected as inconsistent, this method also truncates any unreadable data and
+    /// repairs the indexes.
     pub(super) fn read_folder(&mut self, cx: &mut Context<'_>) -> Result<(), LoadError> {
         // An unfinished swap would leave the same offsets in two segments.
         finish_swaps(self.location, cx)?;
@@ -135,7 +136,7 @@ impl Scan {
         Ok(())
     }
 
-    /// Deletes every segment that has been read.
+    /// Deletes all segments that the recovery scan has loaded.
     pub(super) fn drop_all(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.batches.clear();
         for segment in self.segments.drain(..).rev() {
@@ -184,8 +185,8 @@ impl Scan {
         Ok(torn)
     }
 
-    /// Returns the base offsets of the segments whose indexes do not match their batches. Also verifies the checksums of any
-    /// trusted segments among them.
+    /// Returns the base offsets of the segments whose indexes do not match their batches. If such a segment is trusted (known to
+    /// have been flushed), this method also verifies its checksums.
     fn find_stale_indexes(&mut self, cx: &mut Context<'_>) -> Result<Vec<Offset>, LoadError> {
         let last = self.segments.len().saturating_sub(1);
         let mut stale = Vec::new();
@@ -259,8 +260,8 @@ fn next_batch(segment: &Segment, mode: ReadMode, cx: &mut Context<'_>) -> Result
     }
 }
 
-/// Describes a batch that has an invalid checksum. The result lists the batch's records if they can be decoded. Otherwise, the
-/// result has one placeholder per offset, and the placeholders have no record digest.
+/// Describes a batch that has an invalid checksum. The result lists the batch's records if they can be decoded. If the records
+/// cannot be decoded, the result lists a placeholder without a digest for each offset in the batch.
 fn read_damaged(header: &BatchHeader, bytes: &Bytes, is_sparse: bool) -> BatchFacts {
     let offsets = (0..=u64::from(header.last_offset_delta)).map(|delta| header.base_offset.plus(delta));
     if let Ok(facts) = facts_of(header, bytes)

@@ -184,8 +184,8 @@ impl Segment {
     /// full. If the first batch has no timestamp, the segment's age is measured by the wall clock. A compacted log rolls after at
     /// most `max.compaction.lag.ms`, because the cleaner never cleans the active segment (KIP-354).
     ///
-    /// Kafka differs: Kafka rejects a batch that is larger than a whole segment, but does not allow `segment.bytes` below 1 MiB.
-    /// This log allows smaller segments and stores such a batch in a separate segment.
+    /// Kafka differs: Kafka requires `segment.bytes` to be at least 1 MiB and rejects any batch that exceeds it. This
+    /// implementation allows smaller segments and stores an oversized batch in a separate segment.
     pub(super) fn should_roll(&self, next: &BatchHeader, config: &TopicConfig, now: Timestamp) -> bool {
         // An empty segment accepts any batch, because rolling would only recreate the same segment.
         let Some(first) = self.batches.first() else { return false };
@@ -206,7 +206,7 @@ impl Segment {
             || is_too_old
             || self.offset_index.is_full(config.segment_index_bytes)
             || self.time_index.is_full(config.segment_index_bytes)
-            // Index entries store the distance from the base offset in 32 bits.
+            // An index entry stores its offset as a 32-bit value relative to the segment's base offset.
             || next.last_offset().since(self.base) > u64::from(i32::MAX.cast_unsigned())
     }
 
@@ -280,8 +280,8 @@ impl Segment {
         }
     }
 
-    /// Adds the final time index entry in memory only. This method is meant for a segment that was closed before the process
-    /// started.
+    /// Adds the final entry to the in-memory time index without writing to the index file. This method is meant for a segment that
+    /// was closed before the process started.
     pub(super) fn note_closed(&mut self) {
         self.index_largest();
     }
@@ -321,8 +321,8 @@ impl Segment {
 
     /// Flushes the log file, and also the indexes if the segment is closed. Returns an error if [`Disk::sync`] fails.
     ///
-    /// Kafka differs: Kafka always flushes the indexes, which is cheap for memory-mapped files. Correctness does not depend on that
-    /// flush, because recovery rebuilds the indexes.
+    /// Kafka differs: Kafka always flushes the indexes, which is cheap for memory-mapped files. Flushing the indexes is not
+    /// required for correctness, because recovery rebuilds the indexes.
     pub(super) fn sync(&self, is_closed: bool, disk: &mut dyn Disk) -> Result<(), StorageError> {
         disk.sync(self.file())?;
         for index in [self.offset_index_file(), self.time_index_file()] {

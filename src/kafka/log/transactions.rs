@@ -38,8 +38,8 @@ pub struct TransactionEnd {
     pub is_commit: bool,
     /// The leader epoch of the coordinator's partition, which is used to fence older coordinators.
     pub coordinator_epoch: i32,
-    /// Whether the marker must have a newer producer epoch than its transaction (`transaction.version` 2). If so, a marker with the
-    /// same epoch as the open transaction is a stale duplicate.
+    /// Whether the marker must have a newer producer epoch than its transaction (`transaction.version` 2). If this flag is set, a
+    /// marker with the same epoch as the open transaction is a stale duplicate.
     pub is_epoch_newer: bool,
 }
 
@@ -57,8 +57,8 @@ impl PartitionLog {
         self.producers.state(producer).is_some_and(|state| !state.batches.is_empty())
     }
 
-    /// Returns the offset of the producer's latest marker. A caller can compare two results to detect that a transaction ended in
-    /// between.
+    /// Returns the offset of the producer's latest marker. If this offset changes between two calls, one of the producer's
+    /// transactions has ended in the meantime.
     #[must_use]
     pub fn last_marker(&self, producer: ProducerId) -> Option<Offset> {
         self.producers.state(producer)?.last_marker
@@ -90,7 +90,8 @@ impl PartitionLog {
     pub fn append_marker(&mut self, end: TransactionEnd, epoch: LeaderEpoch, cx: &mut Context<'_>) -> Result<Appended, ErrorCode> {
         let (partition, first) = (self.partition(), self.producers.state(end.producer.id).and_then(|state| state.open_since));
         if let Some(state) = self.producers.state(end.producer.id) {
-            // A duplicate marker must not end the next transaction, which has the same epoch as the marker (KIP-1228).
+            // Reject a late duplicate of a marker, which could otherwise end the producer's next transaction because both have the
+            // same epoch (KIP-1228).
             if end.producer.epoch < state.epoch || (end.is_epoch_newer && end.producer.epoch == state.epoch && first.is_some()) {
                 return Err(ErrorCode::InvalidProducerEpoch);
             }

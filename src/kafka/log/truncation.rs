@@ -5,7 +5,7 @@
 //! start offset.
 //!
 //! Invariant: segments are deleted from the end backward, so a crash leaves a prefix of the log. The truncation event is emitted
-//! before any data is removed. After a crash, the log may contain more records than the event reports, but never fewer.
+//! before any data is removed. After a crash, the log may contain more records than the truncation event reports, but never fewer.
 //!
 //! Source: `LocalLog.truncateTo`, `truncateFullyAndStartAt`; KIP-101, KIP-279.
 //!
@@ -27,8 +27,8 @@ impl PartitionLog {
     /// Removes every batch that contains an offset at or above `to`, and every epoch that starts at or after `to`. Epochs are
     /// removed even if no batch is removed, because an epoch without records may start at the log end offset.
     ///
-    /// The log normally ends at `to` afterward. The log ends earlier if `to` falls within a batch, and ends at the log start offset
-    /// if `to` is below that offset.
+    /// After the truncation, the log end offset normally equals `to`. If `to` falls within a batch, the log ends before that batch.
+    /// If `to` is below the log start offset, the log ends at its start offset.
     ///
     /// If a disk operation fails, fences the log and returns the error.
     pub fn truncate_to(&mut self, to: Offset, why: TruncationReason, cx: &mut Context<'_>) -> Result<(), StorageError> {

@@ -50,8 +50,8 @@ pub(super) fn validate(batch: &Bytes, config: &TopicConfig, origin: Origin, now:
         return Err(ErrorCode::MessageTooLarge);
     }
     verify_body(&header, batch).map_err(|_| ErrorCode::CorruptMessage)?;
-    // A producer numbers the records in a batch consecutively from 0, and the leader adds its log end offset to those numbers
-    // (`LogValidator.validateBatch`).
+    // A producer numbers the records in a batch consecutively from 0, and the leader computes each record's offset by adding that
+    // number to the log end offset (`LogValidator.validateBatch`).
     if header.base_offset.0 != 0 || header.count == 0 || header.count - 1 != header.last_offset_delta {
         return Err(ErrorCode::InvalidRecord);
     }
@@ -88,7 +88,7 @@ fn check_records(
         Ok(())
     });
     match read {
-        // The offsets are increasing and there are as many records as offsets, so no offset is skipped.
+        // If every record was read, the batch has no offset gaps: its offsets are increasing, and it has one record per offset.
         Ok(()) if !has_keys => Err(ErrorCode::InvalidRecord),
         Ok(()) if is_in_time => Ok(max_timestamp),
         Ok(()) => Err(ErrorCode::InvalidTimestamp),

@@ -26,9 +26,9 @@ pub(super) struct SnapshotDownload {
 pub(super) enum DownloadStep {
     /// More chunks remain to be fetched.
     More,
-    /// The download is complete. Contains the bytes of the whole snapshot.
+    /// The download is complete, and this variant holds the bytes of the whole snapshot.
     Last(Bytes),
-    /// The response has an error or does not continue the download, so the download must restart.
+    /// The response contains an error or is not the expected next chunk, so the download must restart.
     Interrupted,
 }
 

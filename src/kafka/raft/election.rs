@@ -99,12 +99,12 @@ impl QuorumMember {
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         let VoteRequest { epoch, candidate, pre_vote, .. } = request;
-        // A request with a higher epoch makes this server leave its current epoch, regardless of which server wins the election.
+        // A request with a higher epoch makes this server advance to that epoch, regardless of which server wins the election.
         if epoch > self.state.epoch {
             self.become_unattached(epoch, cx)?;
         }
-        // The request identifies the voter by node ID and directory ID. A server whose disk was replaced no longer has that voter's
-        // log or stored vote, so it must not vote on the voter's behalf (KIP-853).
+        // The request identifies the voter by node ID and directory ID. A server whose disk was replaced has lost its log and its
+        // stored vote, so it must not vote under its old identity (KIP-853).
         let error = if epoch < self.state.epoch {
             Some(ErrorCode::FencedLeaderEpoch)
         } else if is_same(request.voter, self.me) {
@@ -135,7 +135,8 @@ impl QuorumMember {
                 Some(chosen) => chosen == candidate,
                 None => self.state.leader.is_none() && is_up_to_date,
             },
-            // A candidate has already voted for itself. A pre-vote is not binding, so only the log comparison matters.
+            // A candidate has already voted for itself. A pre-vote is not binding, so the server grants it if the sender's log is
+            // at least as up to date as its own.
             RoleState::Candidate(_) | RoleState::Resigned(_) => pre_vote && is_up_to_date,
             // A follower that can reach its leader rejects pre-votes, so a partitioned server cannot disrupt the leader (KIP-996).
             RoleState::Follower(follower) => pre_vote && is_up_to_date && !follower.has_fetched,
@@ -208,7 +209,8 @@ impl QuorumMember {
 
     /// Returns an error code if `epoch` is stale or if the current epoch already has a different leader.
     fn refuse_leader(&self, epoch: LeaderEpoch, leader: ProcessId) -> Option<ErrorCode> {
-        // An epoch has only one leader, so a second leader must have been elected by a different voter set.
+        // A voter set elects at most one leader per epoch, so a second leader in the same epoch must have been elected by a
+        // different voter set.
         let is_second = epoch == self.state.epoch && self.state.leader.is_some_and(|known| known != leader);
         if epoch < self.state.epoch {
             Some(ErrorCode::FencedLeaderEpoch)
@@ -264,7 +266,7 @@ impl QuorumMember {
             self.learn(request.epoch, Some(request.leader), cx)?;
             let me = self.me.voter;
             if let RoleState::Follower(follower) = &mut self.role {
-                // The follower now grants pre-votes, even though its leader responded recently.
+                // The leader has resigned, so allow this follower to grant pre-votes even if its last fetch succeeded.
                 follower.has_fetched = false;
                 let successors = &request.preferred_successors;
                 // A leader that restarted in the Resigned role sends no successor list. In that case, no voter backs off.

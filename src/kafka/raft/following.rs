@@ -10,8 +10,9 @@
 //!
 //! See KIP-595, KIP-630 and Kafka's `KafkaRaftClient.handleFetchResponse`.
 //!
-//! Kafka differs: the simulated leader holds a fetch for up to a quarter of `controller.quorum.fetch.timeout.ms`. Kafka uses a
-//! fixed wait of 500 ms and a default timeout of 2 s. The `fast` profile shortens both the wait and the timeout.
+//! Kafka differs: the simulated leader holds a fetch for up to a quarter of `controller.quorum.fetch.timeout.ms`. Kafka holds a
+//! fetch for up to 500 ms, and its default fetch timeout is 2 s. The simulator's `fast` profile shortens both the maximum fetch
+//! wait and the fetch timeout.
 
 use super::download::{DownloadStep, SnapshotDownload};
 use super::member::{FollowerState, QuorumMember, RoleState};
@@ -77,8 +78,8 @@ impl QuorumMember {
     }
 
     /// Handles the expiry of the fetch timeout. A voter starts an election. An observer does not start an election but begins to
-    /// grant votes. The observer's vote may be needed, because the observer may already be in the voter set without having fetched
-    /// that change.
+    /// grant votes. The observer's vote may be needed, because the observer may have been added to the voter set by a record that
+    /// it has not fetched yet.
     ///
     /// Kafka differs: Kafka's `FollowerState` never resets `hasFetchedFromLeader` after the leader has responded, and only a voter
     /// leaves that state on a timeout.

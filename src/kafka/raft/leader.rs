@@ -55,7 +55,7 @@ pub(super) struct LeaderState {
 pub struct Commit {
     /// The new high watermark. All records below this offset are committed.
     pub end: Offset,
-    /// The event that caused the notification. On the leader, the cause is the commit event. On other servers, the cause is the
+    /// The event that caused the notification. The leader uses the event for the commit, and other servers use the event for the
     /// arrival of the leader's message.
     pub step: Step,
 }
@@ -66,7 +66,7 @@ pub(super) type FollowerConnection = (ProcessId, ConnectionNumber);
 /// The leader's view of a replica's progress.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ReplicaProgress {
-    /// The replica's log end offset. A voter has flushed all records below this offset.
+    /// The replica's log end offset. If the replica is a voter, it has flushed all records below this offset.
     pub end: Offset,
     /// The time of the replica's last fetch.
     pub fetched_at: Instant,

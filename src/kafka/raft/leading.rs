@@ -108,7 +108,8 @@ impl QuorumMember {
         self.become_resigned(ResignReason::Shutdown, cx)
     }
 
-    /// Restarts the check-quorum timer. If a majority stops fetching, those voters may have elected another leader (KAFKA-15489).
+    /// Restarts the check-quorum timer. If a majority of the voters stops fetching, they may have elected another leader
+    /// (KAFKA-15489).
     pub(super) fn arm_check_quorum(&mut self, cx: &mut Context<'_>) {
         let voters = &self.log.voters().voters;
         // A sole voter needs no followers (KAFKA-16144). A leader that is being removed does not count toward the majority
@@ -292,7 +293,8 @@ impl QuorumMember {
             Vec::new()
         };
         if let RoleState::Leader(leader) = &mut self.role {
-            // Remember the connection too, because the follower may never receive this response if the connection is lost.
+            // Store the connection along with the high watermark that was sent, because the follower may never receive this
+            // response if the connection is lost.
             leader.sent_high_watermarks.insert(replica, (connection, leader.high_watermark));
         }
         Ok(FetchResponse { error: None, partitions: vec![FetchedPartition { batches, ..self.empty_answer() }] })

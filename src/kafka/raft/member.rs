@@ -353,7 +353,7 @@ impl QuorumMember {
         leader: Option<ProcessId>,
         cx: &mut Context<'_>,
     ) -> Result<bool, StorageError> {
-        // Another server may still report this server as the leader after it has resigned.
+        // After this server resigns, other servers may still report it as the leader.
         let leader = leader.filter(|leader| *leader != self.me.voter);
         match leader {
             Some(leader) if epoch > self.state.epoch => self.become_follower(epoch, leader, cx)?,

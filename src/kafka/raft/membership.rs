@@ -6,20 +6,20 @@
 //! replicates the log as an observer and is added once it has caught up.
 //!
 //! Invariant (with `reconfig-guard = on`): the leader appends a change only after it has committed a record in its own epoch and
-//! all earlier changes are committed. This rule ensures that any old majority overlaps any new majority. With
-//! `reconfig-guard = off`, the leader can change the voter set without waiting for either commit, as in Raft's original description
-//! of single-server changes.
+//! all earlier changes are committed. This rule ensures that any majority of the old voter set overlaps any majority of the new
+//! voter set. With `reconfig-guard = off`, the leader can change the voter set without waiting for either commit, as in Raft's
+//! original description of single-server changes.
 //!
-//! As in Kafka, the leader should not be removed from a quorum of only two voters. If the leader fails before the removal is
-//! replicated, the former leader is no longer a voter according to its own log. The other voter cannot win an election without the
-//! former leader's vote. Raft itself would still allow the removed leader to be elected.
+//! As in Kafka, the leader should not be removed from a quorum of only two voters. If the leader fails before its removal is
+//! replicated, its own log no longer lists it as a voter. The other voter cannot win an election without the former leader's vote.
+//! Raft itself would still allow the removed leader to be elected.
 //!
 //! See KIP-853, Ongaro's 2015 note on committing a record in the leader's own epoch, and Kafka's `AddVoterHandler`,
 //! `RemoveVoterHandler` and `UpdateVoterHandler`.
 //!
-//! Kafka differs: Kafka immediately returns REQUEST_TIMED_OUT if the new voter has not caught up. The simulated leader follows the
-//! KIP and waits for up to `controller.quorum.request.timeout.ms`. Kafka also asks the new voter for its supported versions, but
-//! the simulator has only one version.
+//! Kafka differs: Kafka immediately returns REQUEST_TIMED_OUT if the new voter has not caught up. The simulated leader follows
+//! KIP-853 and lets the new voter catch up for at most `controller.quorum.request.timeout.ms`. Kafka also asks the new voter for
+//! its supported versions, but the simulator has only one version.
 //!
 //! Simulated voters never send UpdateRaftVoter automatically. A Kafka voter sends UpdateRaftVoter if the voter set does not list
 //! the voter's listeners or supported `kraft.version`. Kafka waits at least three fetch timeouts between these requests. In the
@@ -203,8 +203,9 @@ impl QuorumMember {
         if leader.changes.is_empty() && leader.joining.is_none() {
             self.timers.cancel(RaftTimer::VoterChange);
         }
-        // The leader resigns only after the commit. An uncommitted removal could still be truncated, which would make this server a
-        // voter again. Until then, the server leads without being a voter (Raft, section 6).
+        // A leader that is removed from the voter set resigns only after the removal is committed. An uncommitted removal could
+        // still be truncated, which would make this server a voter again. Until the removal is committed, the server remains the
+        // leader even though it is not a voter (Raft, section 6).
         if is_committed && !is_voter { self.become_resigned(ResignReason::Removed, cx) } else { Ok(()) }
     }
 
@@ -212,7 +213,8 @@ impl QuorumMember {
     pub(super) fn give_up_voter_change(&mut self, cx: &mut Context<'_>) {
         let RoleState::Leader(leader) = &mut self.role else { return };
         let error = Some(ErrorCode::RequestTimedOut);
-        // No record has been appended for a joining voter, so the voter was definitely not added.
+        // The leader has not appended a record for a replica that is still catching up, so that replica has definitely not become a
+        // voter.
         if let Some(joining) = leader.joining.take() {
             cx.reply(joining.reply_to, answer(ChangeKind::Add, error));
         }

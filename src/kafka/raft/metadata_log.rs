@@ -167,7 +167,7 @@ impl MetadataLog {
         self.new_bytes
     }
 
-    /// Builds the fetch parameters for the records after the log end offset.
+    /// Builds the parameters for the next fetch, which starts at the local log end offset.
     pub(super) fn next_fetch(&self, epoch: LeaderEpoch, max_bytes: u32) -> FetchPartition {
         let (last_fetched_epoch, fetch_offset) = self.log_length();
         FetchPartition {
@@ -260,8 +260,8 @@ impl MetadataLog {
         }
         let requested = epoch.unwrap_or(LeaderEpoch::ZERO);
         if let (Some(oldest), Some(newest)) = (self.snapshots.first(), self.snapshots.last()) {
-            // The records before the oldest snapshot have been deleted. The logs therefore cannot be compared at the log start
-            // offset or for older epochs (`ReplicatedLog.validateOffsetAndEpoch`).
+            // The records before the oldest snapshot have been deleted. The leader therefore cannot check a follower's log for
+            // divergence at the log start offset or in an epoch older than that snapshot (`ReplicatedLog.validateOffsetAndEpoch`).
             let lacks_the_beginning =
                 offset < self.start || (offset == self.start && requested != oldest.epoch) || requested < oldest.epoch;
             if lacks_the_beginning {
@@ -301,8 +301,8 @@ impl MetadataLog {
             Some((_, end)) => end,
             None => self.start,
         };
-        // A majority had these records, so every elected leader must have them. Truncating these committed records would spread the
-        // data loss to this server (`KafkaMetadataLog.truncateTo`).
+        // Committed records were replicated to a majority of the voters, so every elected leader must have them. Truncating these
+        // committed records would spread the data loss to this server (`KafkaMetadataLog.truncateTo`).
         if to < committed {
             let why = format!("the leader requires a truncation to offset {to}, but the log is committed up to offset {committed}");
             return Err(StorageError::Corrupt { what: "metadata log", why });

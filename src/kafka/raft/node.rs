@@ -98,8 +98,8 @@ impl RaftNode {
         self.member.as_ref().and_then(|member| member.timers.next_deadline())
     }
 
-    /// Returns the next notification for the controller. After any other call on the server, call this method repeatedly until it
-    /// returns `None`.
+    /// Returns the next notification for the controller. After calling any other method of [`RaftNode`], call this method
+    /// repeatedly until it returns `None`.
     pub fn take_news(&mut self) -> Option<RaftNews> {
         self.news.pop_front()
     }

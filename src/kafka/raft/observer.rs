@@ -15,9 +15,9 @@
 //! See KIP-595 (observers) and Kafka's `KafkaRaftClient`.
 //!
 //! Kafka differs: the simulated leader holds an observer's fetch for up to a quarter of `controller.quorum.fetch.timeout.ms`. Kafka
-//! uses a fixed wait of 500 ms and a default timeout of 2 s. The `fast` profile shortens both the wait and the timeout. If the
-//! local log is unreadable, the simulated broker deletes it and fetches it again. A Kafka broker stays down until an
-//! operator deletes the files.
+//! holds a fetch for up to 500 ms, and its default fetch timeout is 2 s. The simulator's `fast` profile shortens both the maximum
+//! fetch wait and the fetch timeout. If the local log is unreadable, the simulated broker deletes it and fetches it again. A Kafka
+//! broker with an unreadable metadata log cannot start until an operator deletes the log's files.
 
 use std::sync::Arc;
 
@@ -79,7 +79,7 @@ pub struct Observer {
 pub struct Drained {
     /// The end offset and records of a snapshot that replaces all earlier metadata.
     pub snapshot: Option<(Offset, Vec<Bytes>)>,
-    /// The committed records, in offset order. These records follow the snapshot if one is present.
+    /// The committed records, in offset order. If `snapshot` is set, these records must be applied after the snapshot.
     pub records: Vec<(Offset, Bytes)>,
 }
 
@@ -142,8 +142,9 @@ impl Observer {
             return;
         }
         // A broker that resumes from a pause may have both a response and an expired timeout pending, and the timeout takes
-        // precedence. After a pause, Java's selector returns nothing if its timeout has elapsed, so `NetworkClient` closes the
-        // connection. Until the broker reconnects, it keeps leading the partitions that it led before the pause.
+        // precedence. In Kafka, Java's NIO selector reports no ready sockets if its timeout elapsed during the pause, so
+        // `NetworkClient` times out the request and closes the connection. Until the broker reconnects, it keeps leading the
+        // partitions that it led before the pause.
         if self.timers.due(&ObserverTimer::Answer).is_some_and(|at| at <= cx.mono()) {
             return self.handle_deadline(cx);
         }
@@ -198,8 +199,9 @@ impl Observer {
         self.timers.next_deadline()
     }
 
-    /// Returns the metadata committed since the previous call, in order (see `controller::records`). After a restart, delivery
-    /// begins again from the newest snapshot or the start of the log, once a leader has sent the high watermark.
+    /// Returns the metadata committed since the previous call, in order (see `controller::records`). After a restart, this method
+    /// returns nothing until a leader has sent the high watermark. It then starts from the newest snapshot, or from the start of
+    /// the log if there is no snapshot.
     pub fn drain_committed(&mut self, cx: &mut Context<'_>) -> Drained {
         let drained = self.try_drain(cx);
         or_halt(drained, cx).unwrap_or_default()

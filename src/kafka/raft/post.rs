@@ -103,7 +103,7 @@ impl QuorumMember {
         self.timers.set(RaftTimer::Retry(peer), cx.mono().plus(wait), cx.trail());
     }
 
-    /// Sends the requests required by the current role to every peer that is ready.
+    /// Sends the requests required by the current role to every peer that has no request in flight and is not in backoff.
     pub(super) fn send_requests(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let requests: Vec<(ProcessId, Request)> = match &self.role {
             RoleState::Prospective(ballot) => self.vote_requests(ballot, true),
@@ -115,7 +115,8 @@ impl QuorumMember {
         for (peer, request) in requests {
             if self.peers.is_ready(peer) {
                 let timeout = self.setup.config.quorum_request_timeout;
-                // A request from an earlier role is still unanswered on this connection, so a new request would also be lost.
+                // A request that this server sent in an earlier role has timed out on this connection, so a new request would also
+                // be lost.
                 if self.peers.is_unresponsive(peer, cx.mono(), timeout) {
                     cx.close(peer, Purpose::Quorum);
                     self.peers.disconnect(peer);

@@ -25,8 +25,8 @@ pub fn majority(voters: usize) -> usize {
 pub fn held_by_majority(mut ends: Vec<Offset>) -> Option<Offset> {
     let majority = majority(ends.len());
     ends.sort_unstable_by(|one, other| other.cmp(one));
-    // With the logs sorted from longest to shortest, the first `majority` of them form a quorum. The shortest log in that quorum
-    // determines the offset.
+    // The end offsets are sorted in descending order, so the first `majority` entries belong to a majority of the voters. The
+    // smallest of those entries is the highest offset that a majority has reached.
     ends.get(majority - 1).copied()
 }
 

@@ -15,7 +15,8 @@ use tribunal_model::record::control::{ControlRecord, ControlVoter};
 
 use super::{server, voter_number};
 
-/// The directory ID of every initial voter, which is derived from the server's first incarnation.
+/// The directory ID that all initial voters have. A directory ID is derived from the incarnation that formatted the disk, and every
+/// initial voter formats its disk in its first incarnation.
 const FIRST_DIRECTORY: DirectoryId = DirectoryId(1);
 
 /// A sorted set of voters.

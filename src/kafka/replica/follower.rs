@@ -44,8 +44,8 @@ impl Partition {
     /// the event that reported the change.
     ///
     /// Returns NOT_LEADER_OR_FOLLOWER if this replica is not a follower. Returns CORRUPT_MESSAGE if a batch has a later epoch than
-    /// the current leader epoch. This can happen because the CRC does not cover the epoch (KAFKA-18723). Errors from the log are
-    /// passed through.
+    /// the current leader epoch. A corrupt leader epoch can pass the checksum verification, because the CRC does not cover that
+    /// field (KAFKA-18723). Errors from the log are passed through.
     pub fn append_fetched(
         &mut self,
         batches: &[Bytes],
@@ -71,7 +71,7 @@ impl Partition {
         Ok(moved)
     }
 
-    /// Returns the base offset of `batch` if this log is empty and starts in the middle of that batch.
+    /// Returns the base offset of `batch` if this log is empty and its log start offset falls inside that batch.
     ///
     /// DeleteRecords can move the leader's log start offset into the middle of a batch. A follower that resets its log to that
     /// offset receives the whole batch, so its log must start at the batch's first record
@@ -89,8 +89,8 @@ impl Partition {
         self.setup.variants.epoch_fencing == EpochFencing::Kip320 && epoch > self.epoch
     }
 
-    /// Adopts the leader's high watermark, capped at the local log end offset. The value may decrease, because a new leader's high
-    /// watermark can lag behind that of the previous leader.
+    /// Adopts the leader's high watermark, capped at the local log end offset. The follower's high watermark may decrease, because
+    /// a new leader's high watermark can lag behind that of the previous leader.
     fn learn_high_watermark(&mut self, leaders: Offset, cx: &mut Context<'_>) -> Option<Step> {
         assert!(!self.is_leader(), "a leader must not adopt another replica's high watermark");
         self.set_learned(leaders.min(self.log.end_offset()).max(self.log.start_offset()), cx)
@@ -116,7 +116,8 @@ impl Partition {
             // This log does not contain the epoch that the leader reported, and the leader's log does not contain this log's later
             // epochs. Remove the records of those later epochs, and check the preceding epoch with the next fetch.
             Some((_, own_end)) => (own_end, false),
-            // The log has no older epoch to compare, so use the leader's end offset.
+            // The local log has no epoch at or before the one that the leader reported, so truncate to the end offset that the
+            // leader reported.
             None => (leaders.end_offset, true),
         };
         self.truncate(to.min(end), TruncationReason::DivergingEpoch, cx);
@@ -160,7 +161,8 @@ impl Partition {
     pub fn fetch_position(&self) -> (Offset, Option<LeaderEpoch>) {
         let end = self.log.end_offset();
         match self.setup.alignment() {
-            // Without an epoch, the leader cannot detect divergence, so these protocols rely on truncating before the first fetch.
+            // Without an epoch, the leader cannot detect divergence, so in the older truncation protocols the follower truncates
+            // its log before its first fetch.
             Alignment::OwnHighWatermark | Alignment::EndOfLastEpoch => (end, None),
             Alignment::FetchResponse => (end, self.epoch_of_last_record()),
         }
@@ -185,14 +187,15 @@ impl Partition {
     // `tests/machines/golden/replica/kip_101_leaves_logs_diverged_after_two_elections.script`.
     // ANCHOR: truncate-to-end-of-epoch
     /// Truncates the log based on the end offset that the leader reported for the follower's last epoch. Returns `true` if the
-    /// follower may start fetching. Otherwise, the follower must repeat the request for the epoch of its new last record.
+    /// follower may start fetching. If the result is `false`, the follower must query the leader again, using the epoch of the last
+    /// record that remains after the truncation.
     ///
     /// Under KIP-101, the leader reports the start offset of its first epoch after the requested epoch. The follower truncates to
     /// that offset without checking the epochs of its earlier records. The logs can therefore diverge if the leader never had the
     /// requested epoch. If the leader cannot report an end offset at all, the follower truncates to its own high watermark.
     pub fn truncate_to_end_of_epoch(&mut self, answer: Option<DivergingEpoch>, cx: &mut Context<'_>) -> bool {
-        // Without a common epoch, only the records below the high watermark are known to be on the leader. A follower's high
-        // watermark may lag, so this truncation can delete committed records (KAFKA-7415).
+        // If the leader cannot report an end offset, the follower can assume only that the leader has the records below the high
+        // watermark. A follower's high watermark may lag, so this truncation can delete committed records (KAFKA-7415).
         let Some(leaders) = answer else {
             self.truncate(self.high_watermark, TruncationReason::HighWatermark, cx);
             return true;

@@ -30,7 +30,7 @@ pub(super) struct AwaitedMarkers {
     epoch: LeaderEpoch,
     shard: TopicPartition,
     missing: SortedSet<TopicPartition>,
-    /// The partitions that need a marker and have no request in flight.
+    /// The partitions that still need a marker and for which no request is in flight.
     unsent: SortedSet<TopicPartition>,
 }
 

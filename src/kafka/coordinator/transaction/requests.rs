@@ -88,8 +88,8 @@ impl TransactionCoordinator {
 
     /// Returns CONCURRENT_TRANSACTIONS while a state change or the markers of the previous transaction are being written.
     ///
-    /// Callers must make this check before validating the producer's ID and epoch. The producer may already be using the
-    /// values that the pending change will assign.
+    /// Callers must make this check before validating the producer's ID and epoch. The producer may already be using the ID and
+    /// epoch that the pending state change will assign to it.
     fn refuse_while_changing(&self, shard: TopicPartition, id: &TransactionalId) -> Result<(), ErrorCode> {
         let is_changing = self.changeable(shard, id)?.is_some_and(|known| known.facts.state.is_prepared());
         if is_changing { Err(ErrorCode::ConcurrentTransactions) } else { Ok(()) }
@@ -129,8 +129,8 @@ impl TransactionCoordinator {
         }
         let (shard, known) = self.of_producer(&request.transaction, ctx)?;
         if request.is_verification {
-            // Verification fails for a late batch whose transaction has ended, unless a newer transaction has already added the
-            // partition.
+            // If a batch arrives after its transaction has ended, verification fails, unless the producer has already added the
+            // partition to a newer transaction.
             let is_in = |partition: &TopicPartition| known.facts.partitions.contains(partition);
             let error = |partition| (!is_in(partition)).then_some(ErrorCode::TransactionAbortable);
             let partitions = request.partitions.iter().map(|partition| (*partition, error(partition))).collect();
@@ -208,7 +208,7 @@ impl TransactionCoordinator {
         let shard = self.shard_of(id, ctx)?;
         let known = self.entry(shard, id).and_then(|entry| entry.now.clone());
         let mut known = known.ok_or(ErrorCode::TransactionalIdNotFound)?;
-        // Omit the partitions that already have their marker, even though the transaction is not recorded as complete yet.
+        // While the transaction is completing, list only the partitions whose marker has not been written yet.
         if let Some(awaited) = self.awaited.get(id) {
             known.facts.partitions.retain(|partition| awaited.is_missing(*partition));
         }

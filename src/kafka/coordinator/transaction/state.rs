@@ -25,8 +25,8 @@ use tribunal_model::time::{Duration, Timestamp};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transaction {
     pub facts: TransactionFacts,
-    /// The epoch before the last bump, which is used to recognize a retried request. The value is `None` if that epoch belonged to
-    /// another producer instance.
+    /// The epoch before the last bump, which is used to recognize a retried request. This field is `None` if the previous epoch
+    /// belonged to another producer instance.
     pub previous_epoch: Option<ProducerEpoch>,
     /// The previous producer ID, if that ID ran out of epochs.
     pub previous_id: Option<ProducerId>,
@@ -40,14 +40,15 @@ pub struct Transaction {
 /// The outcome of a request to end a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EndDecision {
-    /// The coordinator must write this prepared state.
+    /// The coordinator must write the given PrepareCommit or PrepareAbort state to its log.
     Prepare(Box<Transaction>),
-    /// The request is a retry, and the transaction has already ended with the same outcome. The value is the producer ID and epoch
-    /// for the next transaction.
+    /// The request is a retry, and the transaction has already ended with the same outcome. This variant holds the producer ID and
+    /// epoch for the next transaction.
     AlreadyEnded(ProducerIdentity),
 }
 
-/// Returns whether a producer ID has run out of epochs. An epoch has 15 bits, and the highest value is reserved for markers.
+/// Returns whether a producer ID has run out of epochs. A producer epoch is a non-negative 16-bit signed integer, and the highest
+/// epoch is reserved for transaction markers.
 fn is_exhausted(epoch: ProducerEpoch) -> bool {
     epoch.0 >= i16::MAX.cast_unsigned() - 1
 }
@@ -94,8 +95,8 @@ impl Transaction {
             // A new producer instance bumps the epoch, which fences the previous instance.
             None => None,
             Some(epoch) if epoch == producer.epoch => Some(epoch),
-            // The producer is retrying after a lost response. Do not bump the epoch again, because a second bump would fence this
-            // same producer.
+            // The producer is retrying after a lost response. Do not bump the epoch again, because a second bump would fence the
+            // producer that sent the request.
             Some(epoch) if Some(epoch) == self.previous_epoch => return Ok(fresh),
             Some(_) => return Err(ErrorCode::ProducerFenced),
         };
@@ -139,7 +140,8 @@ impl Transaction {
     ) -> Result<EndDecision, ErrorCode> {
         let (own, state) = (self.producer(), self.facts.state);
         let is_version_2 = rules == TransactionRules::Version2;
-        // Check for a retry after a lost response. In that case, the coordinator has already bumped the producer's epoch.
+        // Check whether the producer is retrying after a lost response, in which case the coordinator has already bumped the
+        // producer's epoch.
         let is_next_id = Some(producer.id) == self.previous_id && is_exhausted(producer.epoch) && own.epoch.0 == 0;
         let is_repeated = is_version_2 && (is_next_id || own.epoch.0 == producer.epoch.0 + 1);
         if own.id != producer.id && !is_next_id {
@@ -159,11 +161,12 @@ impl Transaction {
             TransactionState::PrepareCommit | TransactionState::PrepareAbort if has_same_end => {
                 return Err(ErrorCode::ConcurrentTransactions);
             }
-            // Under version 2, the epoch distinguishes a retry from a request to end an empty transaction. Earlier versions cannot
-            // make that distinction, so they treat a late request from an earlier transaction as a retry.
+            // In transaction version 2, the producer epoch shows whether a request is a retry or ends an empty transaction. In
+            // earlier transaction versions, the epoch does not change, so the coordinator treats a late request from an earlier
+            // transaction as a retry.
             _ if has_same_end && (is_repeated || !is_version_2) => return Ok(EndDecision::AlreadyEnded(own)),
-            // A producer may abort an empty transaction, because it cannot know whether a leader added a partition before the send
-            // failed.
+            // A producer may abort an empty transaction, because after a failed send it cannot know whether the partition leader
+            // has added the partition to the transaction.
             _ if is_version_2 && !is_commit && !is_repeated && !state.is_prepared() => {}
             _ => return Err(ErrorCode::InvalidTxnState),
         }
@@ -183,8 +186,8 @@ impl Transaction {
     /// Returns the state after the coordinator aborts an open transaction because of a timeout or a new producer instance. The
     /// abort bumps the epoch, which fences the producer.
     ///
-    /// Under version 2, every transaction ends with an epoch bump. If the producer aborts after a timeout, the coordinator
-    /// therefore treats the request as a retried abort.
+    /// In transaction version 2, every transaction ends with an epoch bump. If the producer tries to abort a transaction that has
+    /// already timed out, the coordinator therefore treats the request as a retry.
     #[must_use]
     pub fn fenced(&self, rules: TransactionRules, now: Timestamp) -> Self {
         if rules == TransactionRules::Version2 {

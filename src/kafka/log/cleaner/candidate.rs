@@ -26,12 +26,12 @@ pub struct Candidate {
     pub end: Offset,
     /// The number of dirty bytes in the cleanable range.
     pub cleanable_bytes: u64,
-    /// The sum of `cleanable_bytes` and the clean bytes that precede the range.
+    /// The combined size in bytes of the cleanable range and the clean part of the log before it.
     pub total_bytes: u64,
 }
 
 impl Candidate {
-    /// Compares two candidates by their ratio of dirty bytes.
+    /// Compares two cleanable logs by their dirty ratio (dirty bytes divided by total bytes).
     #[must_use]
     pub fn compare_dirt(&self, other: &Self) -> Ordering {
         let cross = |one: &Self, two: &Self| u128::from(one.cleanable_bytes) * u128::from(two.total_bytes);

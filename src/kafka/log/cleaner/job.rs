@@ -60,8 +60,7 @@ enum Phase {
         runs: VecDeque<Vec<Offset>>,
         /// The last offset of each producer's last batch.
         producers: SortedMap<ProducerId, Offset>,
-        /// The producers whose last transaction marker is followed by another batch. Only the part of the log cleaned so far is
-        /// considered.
+        /// The producers that have an open transaction in the part of the log that has been cleaned so far.
         in_transaction: SortedSet<ProducerId>,
     },
 }
@@ -155,7 +154,7 @@ impl Cleaning {
     /// Reads the dirty part of a segment into the offset map. Returns whether the map is full.
     ///
     /// Returns [`StorageError::Corrupt`] if a batch cannot be read. With `cleaner-partial-map = off`, the cleaner maps only whole
-    /// segments. This method then also returns that error if the segment has more offsets than the map can hold.
+    /// segments. In that mode, a segment that has more offsets than the map can hold also results in [`StorageError::Corrupt`].
     fn map_segment(&mut self, log: &PartitionLog, base: Offset, cx: &mut Context<'_>) -> Result<bool, StorageError> {
         let Some(segment) = log.segments_from(base).next().filter(|segment| segment.base() == base) else { return Ok(false) };
         let (from, end) = (self.plan.first_dirty.max(log.start_offset()), segment.end());
@@ -169,9 +168,9 @@ impl Cleaning {
         }
         for stored in segment.batches_from(from) {
             let VerifiedBatch { header, bytes: batch } = segment.read_verified(stored, cx)?;
-            // Skip control records. The key of a control record encodes the record's type. In the offset map, that key could
-            // collide with the key of a data record (KAFKA-14055). Aborted records are skipped too, because they must not supersede
-            // committed records.
+            // Skip control records. The key of a control record encodes the record's type. In the offset map, a control record's
+            // key could collide with the key of a data record (KAFKA-14055). Aborted records are skipped too, because they must not
+            // supersede committed records.
             if !header.attributes.is_control() && !log.is_aborted(&header) {
                 let unpacked = unpack(&header, &batch)?;
                 let mut fits = true;

@@ -13,9 +13,10 @@
 //!
 //! Source: `Cleaner.cleanSegments`, `cleanInto`, `shouldRetainRecord`, `checkBatchRetention`, `CleanedTransactionMetadata`.
 //!
-//! Kafka differs: Kafka reads the clock once per cleaning pass, whereas this cleaner reads it once per segment group. Kafka also
-//! cleans batches that have an invalid checksum. Kafka does not retain a header at the end of a segment group, so a Kafka segment
-//! may end before the next segment starts. In this implementation, the last batch of a segment always marks the segment's end.
+//! Kafka differs: Kafka reads the clock once per cleaning pass, whereas this cleaner reads it once per segment group. Kafka's
+//! cleaner also processes batches that have an invalid checksum, whereas this cleaner stops. Kafka does not retain a header at the
+//! end of a segment group, so a Kafka segment may end before the next segment starts. In this implementation, the last batch of a
+//! segment always marks the segment's end.
 //!
 //! Not modeled: producer expiration after `producer.id.expiration.ms`, which would allow the cleaner to remove a producer's last
 //! batch.
@@ -47,8 +48,7 @@ pub(super) struct CleaningInput<'a> {
     pub(super) map: &'a OffsetMap,
     /// The last offset of each producer's last batch.
     pub(super) producers: &'a SortedMap<ProducerId, Offset>,
-    /// The producers whose last transaction marker is followed by another batch. Only the part of the log cleaned so far is
-    /// considered.
+    /// The producers that have an open transaction in the part of the log that has been cleaned so far.
     pub(super) in_transaction: &'a mut SortedSet<ProducerId>,
     pub(super) rules: &'a CleanerRules,
     /// The end offset (exclusive) of the cleanable range.
@@ -91,7 +91,7 @@ impl PartitionLog {
         let (Some(first), Some(last)) = (run.first(), run.last()) else { return Ok((0, 0)) };
         // The new segment contains old records, so its file inherits the modification time of the last old segment.
         let modified = last.modified(cx);
-        // An unreadable batch is not a disk failure. The log stays in use but is no longer cleaned.
+        // Do not treat a corrupt batch as a disk failure. The log stays in use but is no longer cleaned.
         let new = match self.write_new(&run, first.base()..last.end(), input, cx) {
             Err(why @ (StorageError::Corrupt { .. } | StorageError::Truncated(_))) => return Err(why),
             other => self.fencing(other, cx)?,
@@ -171,14 +171,15 @@ impl PartitionLog {
         // `delete.retention.ms` to read the tombstone after the older records with its key are gone (KIP-534).
         let horizon = mtime_keeps.is_none().then(|| now.plus(self.config.delete_retention));
         let rule = if self.starts_epoch(header, input) { BatchRule::KeepEmptied } else { batch_rule(header, new.facts.end, input) };
-        // If the delete horizon is discarded, the cleaner treats the batch as never cleaned and assigns a new horizon.
+        // If `keeps_horizons` is off, the cleaner ignores the stored delete horizon, treats the batch as never cleaned and assigns
+        // a new horizon.
         let old = if input.rules.keeps_horizons.is_on() { *header } else { header.without_delete_horizon() };
         let is_control = header.attributes.is_control();
         let has_batches = note_transaction(header, input);
         let is_empty_transaction = is_control && !has_batches;
         if is_empty_transaction && !is_due && header.count > 0 {
-            // The transaction marker gets a delete horizon, just like a tombstone. A consumer that has read some of the
-            // transaction's records then has time to read the marker too.
+            // The transaction marker gets a delete horizon, just like a tombstone. The delay gives a consumer that has read part of
+            // the transaction enough time to reach the marker.
             new.facts.kept += old.count;
             let Some(horizon) = horizon.filter(|_| !old.attributes.has_delete_horizon()) else {
                 return self.keep(batch, new, input, cx);
@@ -222,7 +223,7 @@ impl PartitionLog {
     ///
     /// If the epoch's first batch were removed, a follower that replicates this log would treat the next batch as the start of the
     /// epoch. If that follower later became the leader, it would report too high an end offset for the previous epoch. A replica
-    /// that rejoins would then fail to truncate its uncommitted records.
+    /// that relied on that end offset would keep uncommitted records that it should have truncated.
     fn starts_epoch(&self, header: &BatchHeader, input: &CleaningInput<'_>) -> bool {
         input.rules.keeps_epochs.is_on() && self.epochs.begins_at(header.base_offset)
     }
@@ -284,7 +285,8 @@ impl Segment {
     }
 }
 
-/// Tracks a transactional batch. For a marker, returns whether any batch of its transaction remains, even as an empty header.
+/// Tracks a transactional batch. If the batch is a transaction marker, returns whether the log still contains any batch of that
+/// transaction, including an empty batch.
 ///
 /// If the cleaner removed the marker before the transaction's empty batches, those batches would reopen the transaction at the next
 /// restart. The transaction would then never end.
@@ -298,8 +300,8 @@ fn batch_rule(header: &BatchHeader, run_end: Offset, input: &CleaningInput<'_>) 
     let last = header.last_offset();
     // A producer's last batch holds its last sequence number, which the leader needs to detect duplicates.
     let is_last_of_producer = header.producer_id.is_some_and(|producer| input.producers.get(&producer) == Some(&last));
-    // Without the last batch of the cleaned range, the range's end offset would be lost. If the log ends there, the log end offset
-    // would be lost too.
+    // Keep the header of the last batch in the cleaned range, because that header records where the range ends. If the range
+    // extends to the end of the log, the header also preserves the log end offset.
     let ends_something = last.next() == run_end || last.next() == input.end;
     if is_last_of_producer || ends_something { BatchRule::KeepEmptied } else { BatchRule::DropEmptied }
 }

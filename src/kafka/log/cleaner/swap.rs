@@ -16,7 +16,7 @@
 //!
 //! Kafka differs: Kafka truncates a corrupt `*.swap` segment at the first invalid batch and uses the remainder, which loses records
 //! that the old segments still contain. However, Kafka rolls back a segment split if only some of the resulting segments have been
-//! renamed to `*.swap` (KAFKA-6264). That case cannot occur in this cleaner, which creates one segment at a time.
+//! renamed to `*.swap` (KAFKA-6264). A partial split cannot occur in this cleaner, which creates one segment at a time.
 //!
 //! Invariant: after recovery, every offset of the log is in exactly one segment, and a second restart finds nothing to repair.
 //!
@@ -64,7 +64,8 @@ fn finish(location: LogLocation, base: Offset, names: &[FileName], cx: &mut Cont
         location.sync_folder(cx)?;
         complete_swap(folder, base, cx)?;
     } else {
-        // Delete the log file first. If a crash follows, the next recovery deletes the orphaned index files.
+        // Delete the log file first. If the broker crashes after deleting the log file, the next recovery deletes the orphaned
+        // index files.
         for part in Part::ALL.into_iter().rev() {
             cx.delete(location.file(FileName::Swap(part, base)))?;
         }

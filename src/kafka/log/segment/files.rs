@@ -17,8 +17,8 @@ impl Segment {
         disk.delete(self.file())
     }
 
-    /// Renames the segment's files to mark them as deleted. The log file is renamed first, so a live segment always has its
-    /// indexes. Returns an error if [`Disk::rename`] fails.
+    /// Renames the segment's files to mark them as deleted. The log file is renamed first, so that a crash cannot leave a log file
+    /// without its indexes. Returns an error if [`Disk::rename`] fails.
     pub(in crate::log) fn set_aside(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
         for part in Part::ALL.into_iter().rev() {
             rename_if_there(self.folder, part.of(self.base), FileName::Removed(part, self.base), disk)?;
@@ -82,7 +82,8 @@ impl Segment {
     }
 }
 
-/// Renames a segment's `*.swap` files to their final names, ending with the log file. Returns an error if [`Disk::rename`] fails.
+/// Renames a segment's `*.swap` files to their final names. The log file is renamed last. Returns an error if [`Disk::rename`]
+/// fails.
 pub(in crate::log) fn complete_swap(folder: Folder, base: Offset, disk: &mut dyn Disk) -> Result<(), StorageError> {
     for part in Part::ALL {
         rename_if_there(folder, FileName::Swap(part, base), part.of(base), disk)?;

@@ -206,8 +206,8 @@ impl ClassicGroup {
     pub fn expiration_base(&self) -> ExpirationBase {
         match self.state {
             GroupState::Empty if self.generation > 0 => ExpirationBase::Since(self.changed_at),
-            // Retention starts at the commit time if the group has never had a member. In a stable group, this rule applies only to
-            // topics that no member subscribes to.
+            // If the group has never had a member, an offset's retention period starts when the offset is committed. In a stable
+            // group, the period also starts at the commit, but only the offsets of unsubscribed topics expire.
             GroupState::Empty | GroupState::Stable => ExpirationBase::SinceCommit,
             GroupState::PreparingRebalance
             | GroupState::CompletingRebalance

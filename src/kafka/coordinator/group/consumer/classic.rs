@@ -1,6 +1,6 @@
-//! Supports classic members in a consumer-protocol group during a rolling upgrade (KIP-848). The coordinator serves JoinGroup,
-//! SyncGroup, Heartbeat and LeaveGroup requests from its own target assignment. There is no group leader, and no member waits for
-//! the others.
+//! Supports classic members in a consumer-protocol group during a rolling upgrade (KIP-848). The coordinator computes the target
+//! assignment itself and uses it to respond to JoinGroup, SyncGroup, Heartbeat and LeaveGroup requests. There is no group leader,
+//! and no member waits for the others.
 //!
 //! A classic member advances toward its target assignment only by rejoining. The coordinator triggers a rejoin by responding to a
 //! heartbeat with REBALANCE_IN_PROGRESS. A member must rejoin if its epoch is behind the group epoch, if it must revoke partitions,
@@ -10,8 +10,8 @@
 //!
 //! Source: Kafka's `classicGroupJoinToConsumerGroup` and related methods; KIP-848.
 //!
-//! Kafka differs: a classic process that replaces a static member immediately receives the target epoch, regardless of its
-//! reconciliation progress. The simulator reconciles such a member like any other member.
+//! Kafka differs: in Kafka, a classic-protocol consumer that replaces a static member advances to the target epoch immediately,
+//! even if reconciliation is not complete. The simulator reconciles such a member like any other member.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -112,8 +112,8 @@ impl ConsumerGroup {
             return Err(ErrorCode::IllegalGeneration);
         }
         let within = member.metadata.rebalance_timeout;
-        // A member that is behind the group epoch must rejoin. A member in the Unrevoked state has already rejoined and first needs
-        // this response to learn which partitions to revoke (`throwIfRebalanceInProgress`).
+        // A member that is behind the group epoch must rejoin. A member in the Unrevoked state is exempt, because it has already
+        // rejoined and needs the SyncGroup response to learn which partitions to revoke (`throwIfRebalanceInProgress`).
         if self.epoch() > member.current.epoch && member.current.state != MemberState::Unrevoked {
             let error = Some(ErrorCode::RebalanceInProgress);
             let mut decision = Decision::only(SyncGroupResponse { error, protocol: None, assignment: Vec::new() });

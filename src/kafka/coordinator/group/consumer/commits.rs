@@ -2,8 +2,8 @@
 //!
 //! Invariant: a commit must carry the member's current epoch, with one exception. An earlier epoch is accepted if the member has
 //! owned every committed partition continuously since that epoch (KIP-1251). As a result, a member that has unknowingly lost a
-//! partition cannot overwrite the new owner's commits. A commit is still accepted if the member has only gained partitions, or if a
-//! heartbeat overtook the commit.
+//! partition cannot overwrite the new owner's commits. A commit with an earlier epoch is still accepted if the member has only
+//! gained partitions since that epoch, or if a later heartbeat arrived before the commit and advanced the epoch.
 
 use super::state::ConsumerGroup;
 use tribunal_model::error::ErrorCode;
@@ -23,8 +23,8 @@ impl ConsumerGroup {
         epoch: i32,
         mut partitions: impl Iterator<Item = TopicPartition>,
     ) -> Result<(), ErrorCode> {
-        // A negative epoch indicates an operator or a consumer with manually assigned partitions. Such a client must not change
-        // offsets that active members rely on.
+        // A negative epoch indicates an operator or a consumer with manually assigned partitions. A client outside the group must
+        // not overwrite the committed offsets of active members.
         if epoch < 0 && self.members.is_empty() {
             return Ok(());
         }

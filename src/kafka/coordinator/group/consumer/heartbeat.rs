@@ -12,10 +12,10 @@
 //! Kafka differs: if a static member misses its join response and retries with the same member ID, Kafka returns
 //! UNRELEASED_INSTANCE_ID until the session expires. The simulator recognizes the retry and accepts it.
 //!
-//! Kafka differs: Kafka's coordinator sends a new assignment only once. After a late or duplicate heartbeat, the response with the
-//! assignment can go to an abandoned connection. The member then never learns of its new partitions, so nothing consumes those
-//! partitions even though the group appears stable. The simulator repeats the assignment in every response until the member reports
-//! owning exactly those partitions.
+//! Kafka differs: Kafka's coordinator sends a new assignment only once. After a late or duplicate heartbeat, the coordinator may
+//! send the assignment on a connection that the member no longer uses. The member then never learns of its new partitions, so
+//! nothing consumes those partitions even though the group appears stable. The simulator repeats the assignment in every response
+//! until the member reports owning exactly those partitions.
 
 use std::sync::Arc;
 

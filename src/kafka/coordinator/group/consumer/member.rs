@@ -80,7 +80,7 @@ pub enum MemberState {
     /// The member has the complete target assignment for its epoch.
     #[default]
     Stable,
-    /// The member must revoke partitions before it can advance.
+    /// The member must revoke partitions before it can advance to the target epoch.
     Unrevoked,
     /// The member is waiting for other members to revoke partitions in its target assignment.
     Unreleased,
@@ -143,8 +143,8 @@ impl CurrentAssignment {
         self.since.get(index).map(|(_, epoch)| *epoch)
     }
 
-    /// Stores the epoch in which each of the member's partitions was assigned. Partitions that were not held in `before` get the
-    /// current epoch.
+    /// Stores the epoch in which each of the member's partitions was assigned. A partition that the member did not hold in the
+    /// previous assignment (`before`) is stored with the current epoch.
     #[must_use]
     pub fn dated(mut self, before: &Self) -> Self {
         let mut since: Vec<_> = self.held().map(|held| (held, before.held_since(held).unwrap_or(self.epoch))).collect();

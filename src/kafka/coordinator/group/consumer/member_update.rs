@@ -60,7 +60,7 @@ struct UpdateDraft<'a> {
     environment: Environment<'a>,
     id: MemberId,
     before: Member,
-    /// The ID of the static member being replaced. The set contains at most one ID.
+    /// The ID of the static member being replaced. A request replaces at most one member, so this set has at most one element.
     replaced: SortedSet<MemberId>,
     metadata: Arc<MemberMetadata>,
     has_new_metadata: bool,

@@ -2,7 +2,7 @@
 //!
 //! The coordinator upgrades a classic group when the first member joins it with ConsumerGroupHeartbeat. The other members keep
 //! using the classic protocol until they are restarted. The coordinator downgrades the group when the last consumer-protocol member
-//! leaves or is replaced by a classic process with the same instance ID. `group.consumer.migration.policy` controls which
+//! leaves or is replaced by a classic-protocol consumer with the same instance ID. `group.consumer.migration.policy` controls which
 //! migrations are allowed.
 //!
 //! Invariant: a migration moves no partitions, because it preserves the epoch, the target assignment and the current assignments.
@@ -29,7 +29,7 @@ use tribunal_model::protocol::ConsumerGroupHeartbeatRequest;
 pub(super) enum DowngradeCause {
     /// The last consumer-protocol member left the group.
     MemberLeft,
-    /// A classic process with the same instance ID replaced the last consumer-protocol member.
+    /// A classic-protocol consumer with the same instance ID replaced the last consumer-protocol member.
     MemberReplaced,
 }
 

@@ -1,7 +1,8 @@
 //! Reconciliation, which moves a member from its current assignment to its target assignment by one step per heartbeat (KIP-848).
 //!
-//! If the target removes partitions from the member, the member stays at its old epoch until it reports that it has revoked them.
-//! The member then advances to the target epoch and receives each new partition as soon as no other member holds it.
+//! If a member owns partitions that are not in its target assignment, the member stays at its old epoch until it reports that it
+//! has revoked them. The member then advances to the target epoch and receives each new partition as soon as no other member holds
+//! it.
 //!
 //! ```text
 //!            the target removes partitions                              all revoked
@@ -67,7 +68,7 @@ fn next(current: &CurrentAssignment, goal: ReconcileInputs<'_>, is_held: impl Fn
         }
         .dated(current);
     }
-    // A partition that this heartbeat reports as revoked still counts as held until the revocation is stored.
+    // A partition that this heartbeat reports as revoked remains unavailable until the coordinator has stored the revocation.
     let (free, unreleased): (Vec<_>, Vec<_>) = (goal.target.iter().copied())
         .filter(|partition| assigned.binary_search(partition).is_err())
         .partition(|partition| !is_held(*partition));
