@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::{env, fs};
 
-/// Returns this package's directory. The path is read at run time, because the target directory may be copied along with the
-/// compiled script.
+/// Returns this package's directory. The path is read at run time, because the target directory may be copied elsewhere along with
+/// the compiled build script.
 fn root() -> String {
     let folder = env::var_os("CARGO_MANIFEST_DIR").expect("cargo should set CARGO_MANIFEST_DIR");
     folder.into_string().expect("the package path must be valid UTF-8")

@@ -1,5 +1,5 @@
 //! Measures how long each assignor takes to assign 10,000 partitions to 1,000 members, both for a new group and after 10% of the
-//! members have left. The target is less than 200 ms. Run the benchmark with `cargo bench --bench assignors`.
+//! members have left. An assignment should take less than 200 ms. Run the benchmark with `cargo bench --bench assignors`.
 //!
 //! On Linux the benchmark measures the thread's CPU time, which is less sensitive to other load on the machine. Other platforms use
 //! wall-clock time.

@@ -154,7 +154,8 @@ fn clone_of_a_large_world() {
     println!("  µs        {}   (target 50)", Spread::of(nanos, 1_000));
 }
 
-/// Measures jumps to random steps of a long run, restoring both the terminal UI's view of the cluster and the full simulator state.
+/// Measures how long it takes to jump to a random step of a long run. The benchmark restores both the terminal UI's view of the
+/// cluster and the full simulator state.
 fn jumps() {
     let trace = long_storm(JUMPED_EVENTS);
     let begun = Wall::now();
@@ -243,7 +244,7 @@ fn long_storm(events: u32) -> Trace {
     recorder.into_trace()
 }
 
-/// Returns the `storm` scenario with its load and faults extended, so that a run produces at least the given number of events.
+/// Returns the `storm` scenario with its workload and faults lengthened so that a run produces at least the given number of events.
 fn drawn_out_storm(events: u32) -> Scenario {
     // One minute of `storm` produces more than 40,000 events.
     let more = (events / 40_000) * 60;

@@ -49,8 +49,8 @@ pub fn moved() -> impl Iterator<Item = MovedPage> {
 
 /// Looks up a page and returns its full name and text.
 ///
-/// A lesson can be named as `06-lost-ack`, `lost-ack`, `06` or `6`, and a museum page as `r1-truncate-hw` or `r1`. Former page
-/// names also work.
+/// Page names can be abbreviated. For example, `lost-ack`, `06` and `6` all select the lesson `06-lost-ack`, and `r1` selects the
+/// museum page `r1-truncate-hw`. Former page names also work.
 #[must_use]
 pub fn page(name: &str) -> Option<(&'static str, &'static str)> {
     let (full, _) = place(name)?;

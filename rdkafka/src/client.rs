@@ -119,7 +119,8 @@ impl<C: ClientContext> Client<C> {
     ) -> Result<Vec<(OffsetSpec, i32, Option<i64>)>, RDKafkaErrorCode> {
         let since = since.map(tribunal::time::Timestamp);
         let responses = self.ask(Command::Group(GroupOrder::ListOffsets(topic.to_owned(), since)), timeout)?;
-        // The admin client's ListOffsets operation queries one leader at a time, and each request asks for only one kind of offset.
+        // The admin client's ListOffsets operation queries one leader at a time, with separate requests for the earliest, latest
+        // and timestamp offsets.
         let mut seen: Vec<i32> = Vec::new();
         let mut kinds =
             [Some(OffsetSpec::Earliest), Some(OffsetSpec::Latest), since.map(OffsetSpec::Timestamp)].into_iter().flatten();

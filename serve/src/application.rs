@@ -41,8 +41,8 @@ impl Seen {
 pub struct Watched {
     host: Host,
     seen: Rc<RefCell<Seen>>,
-    /// The applications that have a simulated process but have not connected yet. A scenario may name an application that never
-    /// connects.
+    /// The applications that have a simulated process but have not connected yet. An application that is declared in the scenario
+    /// might never connect.
     expected: BTreeMap<ProcessId, String>,
 }
 

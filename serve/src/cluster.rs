@@ -107,9 +107,9 @@ impl<'w> BrokerCluster<'w> {
         self.partition_to(Operation::Describe, name, id, index)
     }
 
-    /// Resolves a partition for a request that needs permission to perform `operation`. The broker authorizes access to existing
-    /// topics. If the topic does not exist, this method checks the permission itself, so that an unauthorized client cannot learn
-    /// whether a topic exists.
+    /// Looks up the partition on which a client wants to perform `operation`. If the topic exists, the simulated broker checks the
+    /// client's permission. If the topic does not exist, this method checks the permission itself, so that an unauthorized client
+    /// cannot learn whether a topic exists.
     pub fn partition_to(&self, operation: Operation, name: &str, id: Uuid, index: i32) -> Result<TopicPartition, ErrorCode> {
         let topic = self.topic(name, id);
         if id == Uuid::default() && (topic.is_err() || index < 0) {

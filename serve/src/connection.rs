@@ -64,8 +64,8 @@ pub(crate) struct ClientConnection {
     pub pending: Option<Pending>,
     /// A request that is waiting for its application to be assigned a simulated process.
     pub parked: Option<Bytes>,
-    /// Whether the current client request was translated into other broker requests. The simulator must be notified when a
-    /// translated request completes. See `World::begin_call`.
+    /// Whether the current client request was translated into different requests to the simulated broker. The simulator must be
+    /// notified when a translated request completes. See `World::begin_call`.
     pub is_in_parts: bool,
     pub tls: Option<Tls>,
     /// The SASL state, if the port uses SASL.

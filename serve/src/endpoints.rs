@@ -134,7 +134,7 @@ impl Endpoints {
     }
 
     /// Returns the address to advertise to a client. `local` is the address that the client connected to. If the brokers listen on
-    /// all interfaces, only `local` is known to be reachable from the client.
+    /// all interfaces, `local` is advertised, because it is the only address that the client is known to reach.
     pub(crate) fn advertised(&self, broker: BrokerId, local: IpAddr) -> (String, u16) {
         let own = || if self.ip.is_unspecified() { local.to_canonical().to_string() } else { self.host.clone() };
         self.told_of(broker).cloned().unwrap_or_else(|| (own(), self.port(broker)))

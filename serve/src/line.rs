@@ -2,7 +2,8 @@
 //!
 //! Clusters do not communicate directly. The link carries the traffic of applications that are colocated with one cluster and
 //! connect to the other. A broker can recognize these remote applications only by their `client.id`. All remote applications share
-//! one process, named after the other cluster, so a network partition also affects applications that connect later.
+//! one simulated process, which is named after the other cluster. A network partition that isolates this process therefore also
+//! affects applications that connect later.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +15,8 @@ pub struct OtherCluster {
     pub name: String,
     /// Set to true once an application has connected over the link.
     pub is_crossed: Arc<AtomicBool>,
-    /// Called for each fault that fires in this cluster, because the other cluster simulates its own end of the link.
+    /// A callback that is invoked for each fault in this cluster. The callback passes link faults on to the other cluster, which
+    /// simulates its own end of the link.
     pub on_fault: Box<dyn Fn(FaultIndex)>,
 }
 

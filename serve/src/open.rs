@@ -35,7 +35,7 @@ pub fn open(live: &mut Live, host: &str, port: u16, gate: impl FnOnce(Host) -> B
     open_at(live, Listen { host, port, advertised: None }, gate)
 }
 
-/// Opens the ports of a session's brokers. `gate` can wrap the host to observe its traffic.
+/// Opens the ports of a session's brokers. The `gate` closure can wrap the [`Host`] in order to observe client traffic.
 ///
 /// Returns an error if the address does not belong to this machine, a port is in use, or too few addresses are advertised.
 pub fn open_at(live: &mut Live, listen: Listen<'_>, gate: impl FnOnce(Host) -> Box<dyn Gate>) -> Result<Opened, AddressError> {

@@ -74,7 +74,7 @@ impl SessionRecording {
         Ok(self.is_open())
     }
 
-    /// Emits send events for the records in an application's Produce request.
+    /// Emits a send event for each record in an application's Produce request.
     pub fn sent(
         &mut self,
         request: &ProduceRequest,

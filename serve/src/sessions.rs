@@ -31,7 +31,7 @@ pub(crate) struct WantedPartition {
 #[derive(Clone, Debug)]
 pub(crate) struct Wanted {
     pub name: WantedPartition,
-    /// The fetch parameters. The partition field is left unset, because the topic may not exist yet.
+    /// The fetch parameters. Their `partition` field is left unset, because the topic may not exist yet.
     pub from: FetchPartition,
 }
 

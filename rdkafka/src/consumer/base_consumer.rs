@@ -243,7 +243,7 @@ impl<C: ConsumerContext> BaseConsumer<C> {
         }
         match self.kafka().call(ClientCall::Commit(offsets)).wait(None) {
             Some(ClientReply::Committed(_, None)) | None => Ok(()),
-            // All stored offsets have already been committed.
+            // There is nothing to commit, because all stored offsets have already been committed.
             Some(ClientReply::Committed(offsets, Some(_))) if offsets.is_empty() => {
                 Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::NoOffset))
             }

@@ -57,7 +57,7 @@ fn a_run_in_which_nothing_was_tested_is_no_success() {
 
 #[test]
 fn a_check_without_a_case_is_no_success() {
-    /// A check that counts crashes. This scenario has no crashes, so the count stays at zero.
+    /// A check that counts crashes. This scenario has no crashes, so the check is never exercised.
     struct Crashes(u64);
 
     impl CustomCheck for Crashes {

@@ -65,8 +65,7 @@ fn each_names_the_first_wrong_key_and_summarizes_the_rest() {
     assert_eq!(found(&["b"]), format!("{expected} key `a` has none. In total: 1 missing (a); 1 unexpected (b)"));
 }
 
-/// A check that fails at the first acknowledgment. The failure message deliberately resembles the message for a check that was
-/// never exercised.
+/// A check that fails at the first acknowledgment. The failure message deliberately resembles the "not exercised" message.
 struct MisleadingMessage;
 
 impl CustomCheck for MisleadingMessage {

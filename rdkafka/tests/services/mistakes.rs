@@ -223,8 +223,8 @@ async fn impatient(careless: bool) {
     }
 }
 
-/// An in-memory counter restarts from zero when another process takes over the partition. The count is per-partition state, so it
-/// must be committed together with the partition's offset.
+/// An in-memory counter restarts from zero when another process takes over the partition. The counter belongs to the partition, so
+/// its value must be committed together with the partition's offset.
 async fn own_memory(careless: bool) -> KafkaResult<()> {
     let producer = careful_producer();
     for shift in 0..2 {

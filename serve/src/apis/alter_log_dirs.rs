@@ -1,7 +1,7 @@
 //! The AlterReplicaLogDirs API, which assigns a replica to a log directory.
 //!
-//! Kafka differs: replicas never move between log directories. A request for the replica's current directory succeeds, and all
-//! other directories are reported as if they were cordoned (KIP-1066).
+//! Kafka differs: Kafka can move a replica between log directories, but the simulator cannot. A request succeeds if it names the
+//! replica's current directory. Any other directory is rejected as if it were cordoned (KIP-1066).
 
 use tribunal::config::Value as _;
 use tribunal::error::ErrorCode;

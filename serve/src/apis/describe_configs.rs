@@ -100,7 +100,7 @@ impl Layers<'_> {
                 };
                 definitions::of(Owner::Broker).map(of_server).collect()
             }
-            // The cluster-wide resource lists only the keys that were set as cluster-wide defaults.
+            // A request for the cluster-wide defaults returns only the keys that were set at that level.
             ConfigResource::Cluster => {
                 let set = definitions::of(Owner::Broker).filter_map(|key| {
                     let value = self.dynamic(resource, key.name)?;
@@ -130,7 +130,7 @@ impl Layers<'_> {
         all.extend(all_of(ConfigSource::DynamicDefault, &|name| self.dynamic(&ConfigResource::Cluster, name)));
         all.extend(all_of(ConfigSource::Static, &|name| self.of_file(name)));
         all.extend(all_of(ConfigSource::Default, &|name| self.default_of(name)));
-        // As in Kafka, the list starts with a value of the requested key, so drop any synonyms that come before that value.
+        // Kafka's synonym list starts with the requested key itself, so drop any entries that precede that key.
         let first = all.iter().position(|synonym| Some(synonym.name.as_str()) == names.first().copied()).unwrap_or(all.len());
         all.split_off(first)
     }

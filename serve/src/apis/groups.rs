@@ -85,7 +85,7 @@ const TYPE_END: char = '\0';
 /// Prefixes a protocol name with its type, unless the type is `consumer`.
 ///
 /// The simulated coordinator has no notion of protocol types, but a Kafka Connect worker must not be able to join a consumer group.
-/// The prefix ensures that the worker has no protocol in common with the consumers.
+/// With the prefix, a worker's protocol names never match a consumer's, so the coordinator rejects the join.
 fn typed(protocol_type: &str, name: String) -> String {
     if protocol_type == CONSUMER { name } else { format!("{protocol_type}{TYPE_END}{name}") }
 }

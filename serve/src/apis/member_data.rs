@@ -3,8 +3,8 @@
 //!
 //! Kafka's coordinator treats subscriptions and assignments as opaque bytes. The simulated coordinator uses structs, so this module
 //! parses the bytes that consumers send. These structs cannot represent payloads from Kafka Connect or from an assignor with custom
-//! user data. Such a payload is encoded as a fake topic name and stored in the struct. The payload therefore ends up in the group's
-//! records and survives a coordinator crash.
+//! user data. Such a payload is encoded as a fake topic name and stored in the struct. The payload is therefore persisted with the
+//! group's metadata and survives a coordinator crash.
 //!
 //! Source: Kafka's `ConsumerProtocol`.
 
@@ -13,7 +13,8 @@ use tribunal::ids::PartitionIndex;
 use tribunal::protocol::{NamedPartition, Subscription};
 use tribunal_wire::{Reader, Version, Wire as _, WireError};
 
-/// The first character of a fake topic name that carries raw bytes. No real topic name can contain this character.
+/// The prefix that marks a fake topic name, which is used to store an opaque payload. No real topic name can contain this
+/// character.
 const CARRIER: char = '\0';
 const PLAIN: Version = Version { number: 0, is_flexible: false };
 

@@ -2,7 +2,7 @@
 //!
 //! A handler receives the client's request and returns a [`CallPlan`] that describes which requests to send to the simulated
 //! broker. Handlers do not repeat the broker's validation. Handlers resolve only the details that the simulator's request types
-//! cannot express. Examples are the choice between topic names and IDs, and sentinel values that select a default.
+//! cannot express. For example, handlers resolve topic names and IDs, and interpret sentinel values that mean "use the default".
 
 #![allow(clippy::needless_pass_by_value, reason = "all handlers take the request by value, even those that do not consume it")]
 

@@ -43,8 +43,8 @@ impl Host {
             SaslStep::Serve => unreachable!("a regular request is not an authentication step"),
             SaslStep::Answer(body) => CallPlan::Answer(body),
             SaslStep::Judged { user, login, success, failure } => {
-                // Truncate the name after a failed authentication, because the name is stored in the trace. No real username
-                // exceeds the limit.
+                // Truncate the name after a failed authentication, because the name is stored in the trace. Real usernames are
+                // never longer than `NAME_MAX`.
                 let user = if success.is_some() { user } else { user.chars().take(NAME_MAX).collect() };
                 connection.log_in(&user, Some(login), world);
                 connection.login_failure = failure;

@@ -56,7 +56,7 @@ const APPLICATIONS_MAX: usize = 5_000;
 const OTHERS: &str = "others";
 /// The maximum total size of incomplete requests across all connections, in bytes.
 const BUFFERED_MAX: usize = 200 << 20;
-/// An incomplete request larger than this many bytes triggers a check of the total buffer size.
+/// The size in bytes above which a partially received request makes the server check its total buffer usage.
 const LARGE: usize = 1 << 20;
 /// When unsent responses exceed this many bytes in total, each further Fetch response is limited to one batch. Reading slowly is
 /// not an error, so a slow client simply needs more fetches to get its records.
@@ -153,8 +153,8 @@ impl Host {
     }
 
     /// Configures this server as the cluster `name` in a pair of linked clusters. The two simulations stay in sync if they are
-    /// given the same `clock`. The `clock` argument pairs a wall-clock instant with a simulated time. Neither simulation may have
-    /// passed that time yet.
+    /// given the same `clock`. The `clock` argument pairs a wall-clock instant with a simulated time. That simulated time must not
+    /// be earlier than the current time of either simulation.
     pub fn join(&mut self, name: &str, other: OtherCluster, clock: (std::time::Instant, Instant)) {
         self.settings.cluster_id = cluster_id(name);
         (self.other, self.began) = (Some(other), clock);
@@ -379,8 +379,8 @@ impl Host {
             world.begin_call(number, u8::try_from(key).unwrap_or(u8::MAX));
         }
         let plan = match plan {
-            // For a client in the other cluster, even a locally generated response must cross the inter-cluster link. Otherwise the
-            // response would bypass a network partition.
+            // If the client is colocated with the other cluster, every response must cross the inter-cluster link, even one that
+            // the server builds itself. Otherwise the client would receive responses during a network partition.
             CallPlan::Answer(body) if is_far && key != versions::KEY => {
                 CallPlan::ask(MetadataRequest::default(), |_: MetadataResponse, _| CallPlan::Answer(body))
             }

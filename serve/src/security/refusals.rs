@@ -61,8 +61,8 @@ impl Refusals {
         self.counts.clone()
     }
 
-    /// Returns the faults that affected no client. Either no request needed the revoked permission, or no client authenticated
-    /// after the password change.
+    /// Returns the security faults that affected no client. A revoked permission has no effect if no request needs it, and a
+    /// password change has no effect if no client authenticates afterward.
     #[must_use]
     pub fn untried(&self, scenario: Option<&Scenario>) -> Vec<FaultIndex> {
         let is_tried = |fault: &SecurityFault, struck: Step| match fault {

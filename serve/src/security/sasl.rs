@@ -157,7 +157,8 @@ impl Sasl {
         SaslStep::Answer(answer(code::NONE))
     }
 
-    /// Handles a SASL message. `at` is the version of the enclosing request, or `None` for a raw token.
+    /// Handles a SASL message. The `at` argument is the API version of the request that carried the message, or `None` for a raw
+    /// SASL token.
     pub fn authenticate(
         &mut self,
         message: &[u8],

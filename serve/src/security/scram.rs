@@ -91,7 +91,7 @@ impl<'m> ClientFirst<'m> {
 pub(super) struct Challenge {
     keys: Keys,
     nonce: String,
-    /// The first two messages of the exchange, which the proof signs.
+    /// The first two SCRAM messages, which are inputs to the client's proof.
     so_far: String,
 }
 

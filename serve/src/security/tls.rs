@@ -183,7 +183,7 @@ impl Tls {
         }
     }
 
-    /// Flushes earlier data, then accepts as much new data as the TLS buffer can hold.
+    /// Flushes buffered data to the socket, then writes as much of `parts` as fits in the TLS buffer.
     pub fn write(&mut self, socket: &mut TcpStream, parts: &[IoSlice<'_>]) -> io::Result<usize> {
         self.flush(socket)?;
         self.0.writer().write_vectored(parts)

@@ -156,8 +156,8 @@ fn a_replica_is_asked_into_the_directory_that_it_has() {
     assert_eq!((alter("orders"), alter("parcels")), (0, code::REPLICA_NOT_AVAILABLE));
 }
 
-/// Without an authorizer, a client may perform every operation. A response lists the operations only on request, and never together
-/// with an error.
+/// Without an authorizer, a client may perform every operation. A response lists the authorized operations only if the client asked
+/// for them and no error occurred.
 #[test]
 fn the_operations_that_a_client_may_do_are_told_when_it_asks() {
     const NOT_TOLD: i32 = i32::MIN;

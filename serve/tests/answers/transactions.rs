@@ -27,8 +27,9 @@ fn state(coordinator: &mut Client) -> String {
     described.transaction_states[0].transaction_state.clone()
 }
 
-/// Clients that predate KIP-890 add partitions to a transaction themselves. If the leader added the partitions instead, a late
-/// batch would open a hanging transaction. `read_committed` consumers would then stall until the transaction timed out.
+/// Clients that predate KIP-890 add partitions to a transaction themselves. If the partition leader did so on their behalf, a
+/// delayed batch would start a transaction that never completes. `read_committed` consumers would then stall until the transaction
+/// timed out.
 #[test]
 fn a_late_write_of_an_older_client_opens_no_transaction() {
     let cluster = Cluster::start();

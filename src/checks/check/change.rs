@@ -1,8 +1,9 @@
 //! The changes that an event makes to the state that all checks share.
 //!
-//! One event can cause several changes in sequence. For example, a new leader is stored first. Any records that this leader lacks
-//! are then removed from the committed log. The shared state calls [`Check::follow`](super::list::Check::follow) on every check at
-//! each change. A check ignores the changes that are irrelevant to it.
+//! One event can cause several changes in sequence. For example, after an election, the shared state first registers the new leader
+//! and then removes any records that the leader lacks from the committed log. The shared state calls
+//! [`Check::follow`](super::list::Check::follow) on every check at each change. A check ignores the changes that are irrelevant to
+//! it.
 
 use super::KafkaFault;
 use super::clients::sends::{Disorder, Foreign, Stored};
@@ -18,8 +19,7 @@ use tribunal_model::ids::{LeaderEpoch, Offset, TopicId, TopicPartition};
 pub(super) enum ObservedChange<'a> {
     /// The process has resumed after a disk stall.
     DiskAnswered,
-    /// A disk read returned corrupted data. This fault explains any violation found at the same
-    /// instant.
+    /// A disk read returned corrupted data. Any violation found at the same simulated time is attributed to the corruption.
     DiskLied {
         partition: TopicPartition,
     },
@@ -47,8 +47,8 @@ pub(super) enum ObservedChange<'a> {
         epoch: LeaderEpoch,
         start: Offset,
     },
-    /// The log start offset advanced. `is_anew` is true if the log ended before `start` and therefore restarts empty at that
-    /// offset.
+    /// The log start offset advanced. `is_anew` is true if `start` was beyond the log end offset, so that the log was reset to an
+    /// empty log at `start`.
     StartAdvanced {
         partition: TopicPartition,
         start: Offset,
@@ -114,8 +114,8 @@ pub(super) enum ObservedChange<'a> {
         topic: TopicId,
     },
 
-    /// A record was acknowledged with an offset. `order` holds the number of adjacent sends that were stored in the correct order,
-    /// or a pair of sends that were reordered.
+    /// A producer received an acknowledgment that includes the record's offset. `order` is the result of comparing the send with
+    /// the adjacent sends. It holds either the number of correctly ordered neighbors or a pair of reordered sends.
     Acknowledged {
         partition: TopicPartition,
         record: AckedRecord,
@@ -126,8 +126,8 @@ pub(super) enum ObservedChange<'a> {
         foreign: Option<Foreign>,
     },
 
-    /// The batches of a transaction were committed or aborted. `records` lists the records that a known application sent, each with
-    /// the index of its transaction.
+    /// The batches of a transaction were committed or aborted. `records` lists the records whose sending application is known, each
+    /// paired with its transaction's index.
     TransactionEnded {
         partition: TopicPartition,
         is_committed: bool,

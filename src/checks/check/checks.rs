@@ -101,8 +101,8 @@ impl Checks {
 
     /// Evaluates an event. If the event concerns a record, `sender` is the connection that the record was sent on.
     pub(super) fn observe_from(&mut self, event: &Event, sender: ConnectionNumber) {
-        // `MessageSent` and `MessageDelivered` make up two thirds of all events. Because this call to `judge` is inlined, the
-        // compiler can specialize it for those events and remove most of its code.
+        // `MessageSent` and `MessageDelivered` make up two thirds of all events. This separate, inlined call to `judge` lets the
+        // compiler generate a much smaller version of the function for those two events.
         if let Fact::Network(fact @ (NetworkFact::MessageSent { .. } | NetworkFact::MessageDelivered { .. })) = &event.fact {
             self.judge(event);
             if let Some(account) = &mut self.account {

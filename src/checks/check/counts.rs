@@ -1,4 +1,5 @@
-//! Counters that show what happened in a run. For example, a run without an election proves nothing about elections.
+//! Counters that show what happened in a run. The counters reveal what a run actually tested. For example, a run in which no
+//! election occurred cannot show that elections work correctly.
 //!
 //! Each counter has a key in `--json` output (`isr_changes`) and a name in expectations (`isr-changes`). Counters whose names end
 //! in `us` hold simulated time in microseconds and are measured by [`crate::check::quorum::quorum_time`] and

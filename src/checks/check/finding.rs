@@ -66,8 +66,8 @@ impl Finding {
         self.add_violation(Violation { kind, step: Step::NONE, by: None, place: Some(place), detail, earlier_step: None });
     }
 
-    /// Retracts a violation that the event's process caused in `partition` at the same instant, because a disk fault explains the
-    /// violation. The event for a disk fault is emitted after the events for its consequences.
+    /// Retracts a violation that turns out to be caused by a disk fault. The violation must involve `partition` and have the same
+    /// process and time as `event`. Retraction is needed because a disk fault appears in the trace only after its consequences.
     pub(super) fn forgive(&mut self, event: &Event, partition: TopicPartition) {
         let is_same = |found: &Violation| {
             found.by == Some((event.process, event.at)) && found.place.is_some_and(|place| place.partition == partition)
@@ -107,8 +107,8 @@ impl Finding {
         }
     }
 
-    /// Returns `promise` unchanged, unless the only violation was one that the settings allow. In that case, the result states that
-    /// the guarantee does not apply.
+    /// Returns `promise` unchanged, unless the only violation was one that the settings allow. After such a violation, the returned
+    /// value marks the guarantee as not applicable.
     pub(super) fn unless_beyond(&self, promise: ClaimPromise) -> ClaimPromise {
         if promise.made && self.violated.is_none() && self.unpromised.is_some() {
             return ClaimPromise::when(false, "every eligible replica had an unclean shutdown (KIP-966)");

@@ -23,8 +23,8 @@ pub enum KafkaFault {
     /// A leader remembers only a producer's last five batches. The producer resends earlier batches in a new epoch, so they are
     /// stored twice.
     StoredTwice,
-    /// A request writes markers for several transactions, the last of which wrote to a deleted topic. The leader never responds to
-    /// that request.
+    /// A leader never responds to a WriteTxnMarkers request for several transactions if the last transaction wrote to a deleted
+    /// topic.
     UnansweredMarkers,
 }
 

@@ -126,8 +126,8 @@ macro_rules! checks {
             /// Passes an event to every check that observes events of that kind.
             #[inline(always)]
             pub(super) fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-                // In each match arm, the compiler knows the kind of event and removes the checks that do not observe that kind. The
-                // distinct const parameters prevent the compiler from merging the arms.
+                // In each match arm, the compiler knows the kind of event and removes the checks that do not observe that kind.
+                // Each arm passes a different const generic argument so that the compiler cannot merge the arms.
                 match &ctx.event.fact {
                     Fact::Network(_) => self.observe_kind::<0>(ctx, shared),
                     Fact::Log(_) => self.observe_kind::<1>(ctx, shared),

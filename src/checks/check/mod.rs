@@ -4,8 +4,8 @@
 //! saved trace. All checks share one model of the run ([`shared`]). That model includes the ledger, which holds the committed log
 //! and each replica's differences from that log.
 //!
-//! Invariant: the cost of an event depends only on the records in that event. Most events are irrelevant to every check and cost
-//! only a `match`.
+//! Invariant: the cost of processing an event depends only on the records in that event. Most events are irrelevant to every check
+//! and cost only a `match`.
 //!
 //! | directory | property |
 //! |---|---|
@@ -67,9 +67,9 @@ pub struct Claim {
     pub name: &'static str,
     /// A one-sentence statement of the property, which is printed together with the name.
     pub sentence: &'static str,
-    /// A plural noun phrase for the cases that exercise the check. The result shows the phrase together with a count.
+    /// A plural noun phrase for the cases that exercise the check. The check's result prints this phrase with the number of cases.
     pub needs: &'static str,
-    /// The message to show if a run has no case that exercises the check.
+    /// The message to show if nothing in the run exercised the check.
     pub unexercised: &'static str,
     /// Whether the check is advisory. An advisory check covers a property that Kafka does not guarantee. Such a check affects a
     /// run's outcome only if the expectation names the check.

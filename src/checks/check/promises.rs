@@ -21,7 +21,7 @@ pub struct Promises {
     pub in_order: BTreeSet<ProcessId>,
     /// The idempotent producers, whose records are stored once and in order even when they are retried (KIP-98).
     pub idempotent: BTreeSet<ProcessId>,
-    /// The time that the cluster may take to converge after the last fault.
+    /// The maximum time allowed for the cluster to converge after the last fault.
     pub heal_time: Duration,
     /// The simulated duration of the run.
     pub duration: Duration,
@@ -36,7 +36,7 @@ pub struct Promises {
     pub voters_unbounded: bool,
     /// The broker defaults for retention and compaction.
     pub topic_defaults: TopicConfig,
-    /// The time within which a broker runs at least two retention checks, measured by the broker's own clock.
+    /// An interval that is long enough for a broker to run two retention checks, measured by the broker's own clock.
     pub retention_patience: Duration,
     /// The processing guarantees of each consumer application.
     pub processing: BTreeMap<ProcessId, Processing>,
@@ -54,7 +54,7 @@ pub struct Promises {
     pub begins: BTreeMap<ProcessId, Begin>,
 }
 
-/// The time at which a client starts working, and the topics that it reads.
+/// A client's start time and the topics that it reads.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Begin {
     /// The time at which the client sends its first record or starts reading.
@@ -66,7 +66,7 @@ pub struct Begin {
 /// The processing guarantees that an application provides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Processing {
-    /// The index of the application's group. Consumers with the same index share their partitions.
+    /// The index of the application's group. Consumers with the same group index divide the partitions among themselves.
     pub group: usize,
     /// Whether every record is processed at least once.
     pub at_least_once: bool,

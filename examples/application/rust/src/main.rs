@@ -1,5 +1,5 @@
-//! Processes ("packs") 200 orders and commits offsets after every ten orders. With the `careless` argument, a failed commit
-//! terminates the program.
+//! Processes ("packs") 200 orders and commits offsets after every ten orders. If the program is started with the argument
+//! `careless`, it exits when a commit fails.
 
 use std::collections::HashSet;
 use std::error::Error;

@@ -1,5 +1,5 @@
-//! Tracks the outcomes of client calls other than sending, polling and committing offsets. These calls concern transactions, group
-//! membership and admin requests.
+//! Tracks the outcomes of client calls other than sending, polling and committing offsets. The tracked calls are transactional,
+//! group membership and admin operations.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use tribunal_model::time::Instant;
 #[derive(Clone, Debug, Default)]
 struct CallerAccount {
     failed: BTreeMap<(String, ErrorCode), u64>,
-    /// The call that has not returned yet, with its start time.
+    /// The name and start time of the client's pending call.
     open: Option<(&'static str, Instant)>,
     transactions: TransactionCounts,
     began: Option<Instant>,

@@ -6,8 +6,8 @@
 //! the same record.
 //!
 //! Invariant: if the evidence is ambiguous, two sends count as two records. If an application sends identical content again after a
-//! successful send, the repetition is assumed to be deliberate. From then on, a send of that content counts as a retry only if its
-//! timestamp is also identical.
+//! successful send, the repetition is assumed to be deliberate. After a deliberate repetition, a record with the same content
+//! counts as a retry only if its timestamp matches too.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,12 +21,12 @@ use tribunal_model::time::{Instant, Timestamp};
 #[derive(Clone, Debug, Default)]
 pub(super) struct SendHistory {
     contents: BTreeMap<(TopicId, Digest), SentContent>,
-    /// The number of records that have been given a position in the send order.
+    /// The counter that numbers records in the order in which they were sent.
     count: u64,
     /// The failed attempts, which the producer may retry.
     given_up: BTreeMap<Sender, Vec<Attempt>>,
     pub(super) queued: QueueTimes,
-    /// Maps each connection of a producer to an earlier connection of the same producer, if one is known.
+    /// Links each connection to an earlier connection from the same producer, if one is known.
     earlier: BTreeMap<ConnectionNumber, ConnectionNumber>,
 }
 
@@ -37,7 +37,7 @@ pub(super) struct SentContent {
     arrivals: Vec<Arrival>,
     /// The number of sends, assuming that a retry can have a new timestamp.
     times: usize,
-    /// The number of sends, assuming that a retry always keeps its timestamp.
+    /// The number of distinct sends, assuming that a retried record keeps its original timestamp.
     times_by_timestamp: usize,
     is_sent_on_purpose: bool,
 }
@@ -72,7 +72,8 @@ pub(super) struct Attempt {
 }
 
 impl Attempt {
-    /// Creates the attempt for a send by a simulated producer. Only the first attempt of such a send appears in the events.
+    /// Creates the `Attempt` that represents a simulated producer's send. A simulated producer emits a send event only for its
+    /// first attempt.
     pub(super) fn first(at: Instant) -> Self {
         Self { since: at, is_first: true, is_slow: false, of: None }
     }
@@ -158,7 +159,8 @@ impl SendHistory {
                 here.map(|arrival| (arrival.number, self.first_of(arrival.connection))).collect()
             };
             let waiting = waiting.entry(digest).or_insert_with(arrivals);
-            // Identical records are indistinguishable, so match this record with the earliest arrival that preserves the order.
+            // Identical records are indistinguishable, so assume that this record is the earliest copy that is consistent with the
+            // send order.
             let follows = |(number, producer): &(u64, ConnectionNumber)| latest.get(producer).is_none_or(|latest| latest < number);
             if let Some(index) = waiting.iter().position(follows) {
                 let (number, producer) = waiting.remove(index);
@@ -239,7 +241,7 @@ mod tests {
 
     #[test]
     fn a_record_that_was_sent_again_behind_a_later_one_is_out_of_order() {
-        // The first record is rejected, and its retry reaches another broker.
+        // The first record is rejected, and the producer resends it to another broker.
         let sends = sent(&[(1, 10, 1, false), (2, 20, 1, true), (1, 10, 2, true)]);
         assert_eq!(disorder(&sends, &[1, 2]), 0);
         assert_eq!(disorder(&sends, &[2, 1]), 1);

@@ -20,7 +20,7 @@ pub(super) struct LateRecords {
 pub(super) struct LateWrites {
     /// The times at which clients closed their connections.
     closed: BTreeMap<ConnectionNumber, Instant>,
-    /// The most recent request that arrived on a closed connection, given as its step, client and delay.
+    /// The step, client and delay of the most recent request that arrived after its connection was closed.
     arrived: Option<(Step, ProcessId, Duration)>,
     producers: BTreeMap<ProcessId, LateRecords>,
 }
@@ -31,7 +31,7 @@ impl LateWrites {
             NetworkFact::ConnectionClosed { connection, .. } if matches!(event.process, ProcessId::Client(_)) => {
                 self.closed.insert(*connection, event.at);
             }
-            // Only client messages matter here, and most messages travel between brokers.
+            // Skip messages between brokers, which make up most of the traffic.
             NetworkFact::MessageDelivered { connection, from: from @ ProcessId::Client(_), .. } => {
                 if let Some(closed) = self.closed.get(connection) {
                     self.arrived = Some((event.step, *from, event.at.since(*closed)));
@@ -41,7 +41,7 @@ impl LateWrites {
         }
     }
 
-    /// Counts the records that a leader appended, if their request arrived on a closed connection.
+    /// Counts appended records as late if the Produce request arrived after the producer had closed its connection.
     pub(super) fn append(&mut self, event: &Event, records: usize) {
         let Some((_, producer, late)) = self.arrived.filter(|(arrival, ..)| *arrival == event.trail.cause) else { return };
         let known = self.producers.entry(producer).or_default();

@@ -149,7 +149,8 @@ impl Losses {
                 Fact::World(_) => How::DiskReplaced,
                 Fact::Log(LogFact::LogTruncated { why: TruncationReason::HighWatermark, .. }) => How::CutToHighWatermark,
                 Fact::Log(LogFact::LogTruncated { .. }) => How::CutByLeader,
-                // The log was shorter after recovery. The disk faults since the previous recovery determine the cause.
+                // The log was shorter after recovery. Attribute the loss to the disk faults that occurred since the previous
+                // recovery.
                 _ => match before.disk {
                     DiskState::LostUnsynced => How::Unsynced,
                     DiskState::Corrupted => How::Corrupted,
@@ -350,7 +351,7 @@ impl Occasions {
 impl Records {
     /// Determines why a leader lacks a record. Either the leader's log lost the record, or the leader never had it.
     fn cause(&self, at: Instant, leader: &LogCopy, record: &AcknowledgedRecord, committed_end: Offset) -> Cause {
-        // First check whether the record was removed from the leader's own log. In that case the removal is the cause, regardless
+        // First check whether the record was removed from the leader's own log. If it was, that removal caused the loss, regardless
         // of how the leader was elected.
         let own = self.shrinks.get(&leader.process).into_iter().flatten();
         if let Some(shrink) = own.rev().find(|shrink| shrink.took(record)) {

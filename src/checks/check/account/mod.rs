@@ -1,12 +1,13 @@
 //! The client summary, which reports lost records, rejected sends, unread records, and periods without writes, reads or a leader.
-//! The checks report which guarantees held. The summary reports the impact on clients, whether or not a guarantee applied.
+//! Unlike the checks, which report whether Kafka's guarantees were upheld, the summary reports the impact on clients even if no
+//! guarantee applied.
 //!
 //! The summary is computed by folding over events and shares the checks' [`Ledger`], so it works on both live runs and saved
 //! traces. The summary is enabled only by commands that display it ([`super::Checks::keep_account`]), so it does not slow down
 //! `explore`.
 //!
-//! Invariant: the cost of an event depends only on the records in that event. A whole partition is examined only when a server
-//! terminates or a leader takes over, and only from the first offset at which the leader's log diverges.
+//! Invariant: the cost of processing an event depends only on the records in that event. A whole partition is examined only when a
+//! server terminates or a leader takes over, and only from the first offset at which the leader's log diverges.
 //!
 //! The summary does not cover records that were read but neither processed nor committed. The `processed-at-least-once` check
 //! covers those records.
@@ -41,7 +42,8 @@ use tribunal_model::ids::ProcessId;
 use tribunal_model::time::{Duration, Instant};
 use writes::Writers;
 
-/// The grace period at the end of a run. Any records from this period may still be in flight and do not count as missing.
+/// The grace period at the end of a run. Records written during the grace period may still be in flight and do not count as
+/// missing.
 const ON_ITS_WAY: Duration = Duration(5_000_000);
 
 /// A span of simulated time.
@@ -76,7 +78,7 @@ pub struct ProducerAccount {
     pub stored_and_lost: u64,
     /// The number of records that were stored after the producer had abandoned the attempt and closed its connection.
     pub stored_late: u64,
-    /// The longest time between the producer closing a connection and a broker storing a record that was sent on that connection.
+    /// The longest delay of a late write, measured from when the producer closed the connection until the broker stored the record.
     pub latest: Duration,
     /// The longest period during which the producer had records to send but received no acknowledgment.
     pub without_writes: Span,
@@ -85,7 +87,7 @@ pub struct ProducerAccount {
     /// The partition that `partition_without_writes` refers to, such as `orders-0`. The name is empty if no partition had such a
     /// period.
     pub longest_partition: String,
-    /// The time that the producer needed to determine the partition for its first record.
+    /// The time that the producer waited before it could assign its first record to a partition.
     pub without_sends: Span,
     /// The number of records that the producer sent.
     pub sends: u64,
@@ -93,8 +95,8 @@ pub struct ProducerAccount {
     pub slow_sends: u64,
     /// The duration of the slowest send.
     pub longest_send: Span,
-    /// The destinations of sends that failed or had an unknown outcome. Each entry holds the partition, its leader and the number
-    /// of sends.
+    /// The destinations of sends that failed or had an unknown outcome. Each entry holds a partition, its leader and the number of
+    /// unsuccessful sends.
     pub failed_at: Vec<(String, String, u64)>,
 }
 

@@ -6,7 +6,7 @@
 //! Invariant: if the evidence is ambiguous, the wait is assumed to be zero, because applications may set their own
 //! timestamps. A timestamp is trusted only if the delay matches a period in which the partition had no leader, or if the producer's
 //! earlier records all arrived within a second of their timestamps. A producer's timestamps are never trusted once it has reused a
-//! timestamp from another topic. Kafka Streams does this for its output records.
+//! timestamp from another topic. Kafka Streams, for example, copies input timestamps to its output records.
 
 use std::collections::BTreeMap;
 
@@ -30,8 +30,8 @@ pub(super) struct QueueTimes {
     topics: BTreeMap<Timestamp, TopicId>,
 }
 
-/// Statistics on the lag between a record's timestamp and its first send attempt, in microseconds. The lag includes any offset in
-/// the application's clock.
+/// Statistics on the lag between a record's timestamp and its first send attempt, in microseconds. The lag includes any skew in the
+/// application's clock.
 #[derive(Clone, Copy, Debug, Default)]
 struct Lags {
     records: u32,
@@ -56,7 +56,7 @@ impl QueueTimes {
         let noticed = i64::try_from(NOTICED.0).unwrap_or(i64::MAX);
         let is_clock = lags.records >= KNOWN_FROM && lags.most - lags.least < noticed && !lags.copies_timestamps;
         let waited = lag.saturating_sub(lags.least);
-        // A record that had to wait does not update the producer's typical lag.
+        // Exclude a delayed record from the producer's lag statistics.
         if is_clock && waited >= noticed {
             return Duration(waited.unsigned_abs());
         }
@@ -84,8 +84,8 @@ mod tests {
         Timestamp(Timestamp::RUN_START.0 + ms)
     }
 
-    /// Returns the wait of each record, given its topic, its timestamp and the time of its first attempt. All times are in
-    /// milliseconds.
+    /// Returns how long each record was queued. Each input tuple holds a record's topic, its timestamp and the time of its first
+    /// send attempt. All times are in milliseconds.
     fn waited(records: &[(u32, i64, u64)]) -> Vec<u64> {
         let mut times = QueueTimes::default();
         let mut send = |(topic, timestamp, at): &(u32, i64, u64)| {

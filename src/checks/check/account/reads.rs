@@ -1,7 +1,7 @@
 //! Tracks what consumer groups and standalone consumers have read, and how long they went without reading.
 //!
 //! A group's *frontier* is the offset up to which it has read a partition. A *gap* is a range of records below the frontier that no
-//! member ever read. Each gap stores the reason why the consumer's position moved past those records.
+//! member ever read. For each gap, the tracker stores the reason why the consumer skipped the records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +43,7 @@ struct ReaderProgress {
     /// group is not.
     members: BTreeSet<ProcessId>,
     topics: BTreeSet<String>,
-    /// The time at which the group or consumer first subscribed or was due to start reading.
+    /// The time at which the group or consumer first subscribed, or its scheduled start time.
     subscribed_at: Option<Instant>,
     partitions: BTreeMap<TopicPartition, ReadProgress>,
     read_again: u64,
@@ -64,10 +64,10 @@ struct Work {
 }
 
 impl Work {
-    /// Returns the number of records that were committed but never processed. No consumer will read those records again.
+    /// Returns the number of unprocessed records below the group's committed offset. The group will never read those records again.
     fn left_out(&self, ledger: &PartitionLedger, now: Instant) -> u64 {
         let (committed, since) = self.committed;
-        // An application that commits before processing may still be working on the records.
+        // Ignore a recent commit, because an application that commits first may still be processing the records.
         let Some(from) = self.from.filter(|_| now.since(since) >= ON_ITS_WAY) else { return 0 };
         let left_out = |offset: &Offset| ledger.is_readable(*offset) && !self.processed.contains(*offset);
         (from.0..committed.0).map(Offset).filter(left_out).count() as u64
@@ -167,8 +167,8 @@ impl ReadAccount {
         let readable = self.readable.entry(ledger.partition).or_default();
         let mut since = at;
         let mut was_cut = false;
-        // The committed log shrinks when a new leader lacks records. The remaining records keep the time at which they became
-        // readable.
+        // The committed log shrinks when a new leader lacks records. For the surviving records, preserve the time at which they
+        // first became readable.
         while let Some((_, earlier)) = readable.pop_if(|(known, _)| *known > end) {
             (since, was_cut) = (earlier, true);
         }
@@ -224,8 +224,8 @@ impl ReadAccount {
         order.into_iter().filter_map(account).collect()
     }
 
-    /// Returns the number of records that a group or consumer has not read yet, and its longest period without reads. A period that
-    /// is still in progress also counts.
+    /// Returns the number of records that a group or consumer has not read yet, and its longest period without reads. The longest
+    /// period may be one that has not ended yet.
     fn look_at_rest(
         &self,
         reader: &ReaderProgress,
@@ -324,8 +324,8 @@ impl ReaderProgress {
             is_sought: false,
         });
         progress.position = offset;
-        // A seek is the application's own decision. A reset is caused by `auto.offset.reset`, so the records that it skips count as
-        // missed.
+        // Records that the application skips by seeking do not count as missed. Records that are skipped by an automatic offset
+        // reset (`auto.offset.reset`) do count as missed.
         let was_chosen = match why {
             PositionReason::Beginning | PositionReason::End | PositionReason::Seek | PositionReason::Timestamp => true,
             PositionReason::Reset | PositionReason::Truncation | PositionReason::Committed | PositionReason::NoCommit => false,

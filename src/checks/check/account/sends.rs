@@ -35,7 +35,7 @@ pub(super) struct SendTimes {
 }
 
 impl Sends {
-    /// Creates a tracker for external clients, whose individual attempts are all visible.
+    /// Creates a tracker for external clients, for which every send attempt produces an event.
     pub(super) fn of_applications() -> Self {
         Self { history: Some(SendHistory::default()), ..Self::default() }
     }

@@ -20,7 +20,7 @@ struct WriterAccount {
     all: SendCounts,
     /// The producer's sends, by partition.
     lanes: BTreeMap<TopicPartition, SendCounts>,
-    /// The time at which the producer has its first record to send.
+    /// The time at which the producer's first record is ready to be sent.
     begins: Option<Instant>,
     first_send: Option<Instant>,
 }
@@ -39,7 +39,7 @@ struct SendCounts {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Writers {
     writers: BTreeMap<ProcessId, WriterAccount>,
-    /// The deleted topics, whose partitions no longer accumulate waiting time.
+    /// The deleted topics, for which the time without acknowledgments is no longer measured.
     deleted: BTreeSet<TopicId>,
     /// The records sent with `acks=0` that no leader has written yet.
     unconfirmed: BTreeMap<(TopicPartition, Digest), (ProcessId, Instant)>,
@@ -79,8 +79,8 @@ impl Writers {
                 *writer.failed.entry(*code).or_default() += 1;
                 writer.each(live(*partition), |lane| lane.give_up(event.at));
             }
-            // The record was never queued (`max.block.ms`), so no response is pending. However, the producer was blocked while it
-            // waited.
+            // The record was never queued (`max.block.ms`), so no response is pending. The time that the producer spent blocked
+            // still counts as waiting time.
             ClientFact::SendRefused { code, .. } => {
                 let writer = self.writers.entry(event.process).or_default();
                 *writer.failed.entry(*code).or_default() += 1;
@@ -183,7 +183,7 @@ impl Writers {
 }
 
 impl WriterAccount {
-    /// Applies a change to both the partition's counts and the producer's overall counts.
+    /// Applies `change` to the send counters of both the partition and the producer as a whole.
     fn each(&mut self, partition: Option<TopicPartition>, change: impl Fn(&mut SendCounts)) {
         change(&mut self.all);
         if let Some(partition) = partition {
@@ -220,7 +220,7 @@ impl SendCounts {
     fn longest_until(&self, now: Instant) -> Span {
         let mut longest = self.longest;
         if let Some(since) = self.waits_since {
-            // If no sends are pending, the wait ended when the last send was abandoned.
+            // If no sends are pending, the producer stopped waiting when it abandoned its last send.
             keep_longest(&mut longest, since, if self.open > 0 { now } else { self.given_up_at });
         }
         longest

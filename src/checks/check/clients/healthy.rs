@@ -23,8 +23,8 @@ use tribunal_model::event::{ClientFact, Fact, FaultFact, GroupId, PollFacts, Pos
 use tribunal_model::ids::{Offset, ProcessId, SendId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 
-/// The longest acceptable wait for an acknowledgment. The value was not measured on Apache Kafka. The limit was chosen to be far
-/// below the 55 s that a stalled transaction takes to time out.
+/// The longest acceptable wait for an acknowledgment. This limit is not based on measurements of Apache Kafka. The value was chosen
+/// to be far below the 55 s that a stalled transaction takes to time out.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Default)]
@@ -146,7 +146,7 @@ impl Check for Healthy {
                 self.groups.insert(ctx.event.process, group.clone());
             }
             ClientFact::PollReturned { poll } => self.poll(ctx, poll),
-            // The application chose this position, so it intends to read any later records again.
+            // After an explicit seek, rereading records is intentional.
             ClientFact::PositionSet {
                 partition,
                 offset,

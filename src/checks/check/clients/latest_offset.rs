@@ -23,8 +23,8 @@ use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct LatestOffset {
-    /// The highest end offset that any consumer has received or reached, with the step at which that happened. The `bool` in the
-    /// map key is true for `read_committed` consumers, which are tracked separately.
+    /// The highest end offset that any consumer has observed, either in a response or as its own position, and the step at which it
+    /// was observed. The `bool` in the map key is true for `read_committed` consumers, which are tracked separately.
     known_ends: SortedMap<(TopicPartition, bool), (Offset, Step)>,
     read_committed: BTreeSet<ProcessId>,
     /// The step of each client's latest ListOffsets request, and the broker that responded.

@@ -26,7 +26,7 @@ use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
 struct PollPosition {
     /// The next offset to read.
     next: Offset,
-    /// The offset at which the log diverged from the records that the consumer read, and the leader epoch that truncated the log.
+    /// The offset at which the log diverged from the records that the consumer read, and the epoch of the leader that truncated it.
     other_from: Option<(Offset, LeaderEpoch)>,
 }
 

@@ -5,11 +5,11 @@
 //! after the next batch. Records that were queued for a deleted topic and then went to the recreated topic are exempt.
 //!
 //! The check fails at a `SendAcknowledged` event whose offset is out of order relative to another send from the same producer to
-//! the same partition. Some replica's log must also contain both records in that order. Both records must be present because the
-//! offset of a lost record may be reused. `any-ack-durable` reports lost records. Sends without a known offset are not compared.
+//! the same partition. A violation is reported only if a replica's log contains both records in the wrong order, because the offset
+//! of a lost record may be reused. `any-ack-durable` reports lost records. Sends without a known offset are not compared.
 //!
-//! The guarantee does not apply if every producer with two acknowledged sends had retries. The check is not exercised if no pair of
-//! sends could be compared.
+//! The guarantee does not apply if retries occurred in every producer that had at least two acknowledged sends. The check is not
+//! exercised if no pair of sends could be compared.
 
 use crate::check::change::ObservedChange;
 use crate::check::clients::sends::{Disorder, stands};

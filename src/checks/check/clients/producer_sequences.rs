@@ -54,7 +54,7 @@ impl ProducerSequences {
         let copy = self.copies.entry((ctx.event.process, partition)).or_default();
         let before = copy.batches.range((new.id, Offset::ZERO)..(new.id, batch.base)).next_back();
         let may_begin_later = self.is_topic_deleted || self.incomplete.contains(&partition);
-        // The earlier batches may still be in flight to a former leader.
+        // The producer's earlier batches may still be on their way to a former leader.
         let is_overtaking = batch.leader_epoch > LeaderEpoch(0) || self.refused.contains(&partition);
         if before.is_none() && new.base_sequence != Sequence::FIRST && !may_begin_later {
             let place = ctx.names.place(partition, batch.base);
@@ -129,8 +129,8 @@ impl Check for ProducerSequences {
             self.is_topic_deleted = true;
             return;
         }
-        // The next batch is already in flight. A broker that has no state for the producer accepts that batch, and the rejected
-        // batch is then permanently out of order (KAFKA-14359).
+        // When a batch is rejected, the producer's next batch is already in flight. A broker that has no state for the producer
+        // accepts that batch, and the rejected batch is then permanently out of order (KAFKA-14359).
         if let Fact::Replica(ReplicaFact::RequestRefused { api: ApiKey::Produce, partition, .. }) = &ctx.event.fact {
             self.refused.insert(*partition);
             return;
@@ -164,8 +164,8 @@ impl Check for ProducerSequences {
                     copy.end = copy.end.min(*to);
                 }
             }
-            // If a follower's log ends before the leader's log start offset, the follower restarts its log there with no producer
-            // state.
+            // If a follower's log ends before the leader's log start offset, the follower resets its log to that offset and
+            // discards its producer state.
             LogFact::LogStartAdvanced { partition, new, .. } => {
                 if let Some(copy) = self.copies.get_mut(&(process, *partition)).filter(|copy| *new > copy.end) {
                     *copy = Copy { end: *new, ..Copy::default() };

@@ -17,7 +17,7 @@ pub(in crate::check) struct ClientSends {
     digests: Digests,
     /// The non-idempotent producers that retried a send or had a request duplicated by the network.
     pub(in crate::check) repeaters: SortedSet<ProcessId>,
-    /// The sends that were queued for a deleted topic and then went to the recreated topic.
+    /// The sends that were queued before their topic was deleted and were then redirected to the recreated topic.
     moved: SortedSet<(ProcessId, SendId)>,
     /// The producer and partition of each send that was abandoned with an unknown outcome.
     gave_up: SortedSet<(ProcessId, TopicPartition)>,
@@ -96,7 +96,8 @@ impl ClientSends {
         let lane = self.lanes.entry((producer, partition)).or_default();
         // A record that was queued for a deleted topic can reach the recreated topic after records that were sent later.
         let index = lane.sends.partition_point(|(known, _)| *known < send);
-        // Stale metadata from a lagging broker can move a send back to the deleted topic, so the send may arrive here twice.
+        // The same send may be registered twice, because stale metadata from a lagging broker can redirect it to the deleted topic
+        // again.
         let was_here = lane.sends.get(index).is_some_and(|(known, _)| *known == send);
         if !was_here {
             lane.sends.insert(index, (send, digest));
@@ -180,8 +181,8 @@ impl ClientSends {
             let Some(entry) = ledger.committed(offset) else { break };
             let Some(tally) = self.digests.get_mut(ledger.partition, entry.digest) else { continue };
             tally.stored += 1;
-            // Without sequence numbers (KIP-98), a broker cannot recognize a retried batch. At-least-once delivery allows the
-            // duplicate.
+            // Without sequence numbers (KIP-98), a broker cannot recognize a retried batch. The resulting duplicate is allowed
+            // under at-least-once delivery.
             let is_too_often = tally.stored > tally.sent;
             // A replica has no state for removed batches if it reset its log to the leader's log start offset or restarted after
             // compaction. If that replica becomes the leader, it cannot recognize a retry of those batches.

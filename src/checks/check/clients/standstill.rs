@@ -52,7 +52,7 @@ impl Standstill {
             Fact::Client(ClientFact::PollReturned { poll }) => {
                 reader.positions.insert(poll.partition, poll.position);
             }
-            // The application has received the error and must choose a new position.
+            // After a read error or a detected truncation, the application must choose a new position itself.
             Fact::Client(ClientFact::ReadFailed { partition, .. } | ClientFact::TruncationDetected { partition, .. }) => {
                 reader.positions.remove(partition);
             }

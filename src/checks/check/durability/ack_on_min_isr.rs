@@ -1,10 +1,11 @@
 //! `ack-on-min-isr`: a record acknowledged with acks=all is stored on at least `min.insync.replicas` replicas.
 //!
 //! When a leader acknowledges an acks=all request, at least `min.insync.replicas` members of its ISR must have the record. If the
-//! replication factor is lower than `min.insync.replicas`, all replicas must have the record. The same applies if it was lower when
-//! the leader last received metadata. A producer must never report an acknowledgment without such a response from the leader.
+//! replication factor is lower than `min.insync.replicas`, all replicas must have the record. That rule also applies if the
+//! replication factor was lower in the last metadata that the leader received. A producer must never report an acknowledgment
+//! without such a response from the leader.
 //!
-//! Two kinds of ISR members count even though they no longer have the record:
+//! In two cases, an ISR member counts toward the minimum even though it no longer has the record:
 //!
 //! * A member still counts if its disk has since lost the record, because the leader may not know about the loss yet.
 //! * A member still counts if its log start offset has since passed the committed record, because a paused leader may respond late.
@@ -62,7 +63,7 @@ impl AckOnMinIsr {
         let is_committed = record.is_some() && ledger.committed(answer.last) == record;
         let outlived = |copy: &LogCopy| is_named(copy) && is_committed && answer.last < copy.start && answer.last < copy.agreed();
         // An idempotent producer retried a batch whose records have since been removed by compaction. The leader still recognizes
-        // the batch.
+        // the retry as a duplicate.
         let was_cleaned = record.is_none() && answer.last < leader.end();
         let had = |copy: &LogCopy| is_named(copy) && answer.last < copy.agreed();
         let counts = |copy: &&LogCopy| {
@@ -105,7 +106,7 @@ impl Check for AckOnMinIsr {
         matches!(fact, Fact::Replica(ReplicaFact::ProduceCommitted { .. }) | Fact::Client(ClientFact::SendAcknowledged { .. }))
     }
 
-    /// Runs before the shared state treats the response as proof that the records are committed.
+    /// Evaluates a leader's response before the shared state marks the acknowledged records as committed.
     fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         match &ctx.event.fact {
             Fact::Replica(ReplicaFact::ProduceCommitted { partition, last, isr, min_insync, .. }) => {

@@ -1,8 +1,8 @@
 //! Tracks acknowledged records and detects their loss, for both `acks-all-durable` and `any-ack-durable`.
 //!
-//! Most acknowledged records are committed quickly. For committed records, it is enough to store a single offset. A replica's log
-//! must match the committed log up to that offset. Records that are acknowledged but not yet committed (acks=1) are kept in a
-//! pending list.
+//! Most acknowledged records are committed quickly. Committed records are not tracked individually. Instead, the check stores the
+//! offset up to which a replica's log must match the committed log. Records that are acknowledged but not yet committed (acks=1)
+//! are kept in a pending list.
 //!
 //! Invariant: every acknowledged record is either pending or in the committed log below `settled_end`.
 
@@ -66,7 +66,8 @@ impl AckedRecords {
         }
     }
 
-    /// Handles every state change except acknowledgments, which `acks-all-durable` and `any-ack-durable` filter differently.
+    /// Handles every state change except acknowledgments. `acks-all-durable` and `any-ack-durable` handle those themselves, because
+    /// each check tracks a different set of acknowledgments.
     pub(in crate::check) fn follow(&mut self, ctx: CheckContext<'_>, ledger: &Ledger, change: ObservedChange<'_>) {
         let process = ctx.event.process;
         match change {
@@ -74,8 +75,8 @@ impl AckedRecords {
             ObservedChange::Leads { partition } => self.judge(ctx, ledger.of(partition), process, "became leader"),
             ObservedChange::Recovered { recovery, .. } => {
                 let ledger = ledger.of(recovery.partition);
-                // If the ISR has only one member, that member becomes the leader as soon as it restarts. Any record that the member
-                // lacks is therefore lost even before the election.
+                // If the ISR has only one member, that member becomes the leader as soon as it restarts. Any record that is missing
+                // from its log is therefore already lost, even before the election.
                 if ledger.is_in_sync(process) && ledger.isr().len() == 1 {
                     self.judge(ctx, ledger, process, "is the only ISR member");
                 }
@@ -184,7 +185,7 @@ impl AckedRecords {
         };
         if ledger.is_beyond_promise || ledger.copies().iter().any(was_given_up) {
             self.finding.add_unpromised(violation);
-            // The loss is reported only once. Later leaders are checked only for the records that are still guaranteed.
+            // The loss is reported only once. Stop tracking the lost records, so that later leaders are not required to have them.
             let kept = |record: &AckedRecord| has(ledger, copy, *record);
             if let Some(partition) = self.partitions.get_mut(&ledger.partition) {
                 partition.all.retain(kept);

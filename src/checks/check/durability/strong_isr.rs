@@ -6,8 +6,8 @@
 //!
 //! The check fails if a member of the committed ISR lacks a record below an acting leader's high watermark. The logs are compared
 //! after each `HighWatermarkAdvanced`, `BecameLeader`, `PartitionChanged`, `LogTruncated` and `LogRecovered` event.
-//! `committed-kept` also fails if a member loses the record or joins the ISR without it. Only this check reports a high watermark
-//! that is ahead of the ISR.
+//! `committed-kept` also fails if a member loses the record or joins the ISR without it. No other check detects a high watermark
+//! that has advanced past the log of an ISR member.
 //!
 //! The guarantee does not apply if unclean leader election is enabled. The check is not exercised if no leader had a high watermark
 //! above 0.

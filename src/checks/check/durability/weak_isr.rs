@@ -2,7 +2,8 @@
 //!
 //! Any record that a leader exposes to consumers or acknowledges with acks=all must be on every replica in the leader's local view
 //! of the ISR, regardless of later controller decisions. A member whose disk lost data is exempt until the leader removes it from
-//! the ISR. The exemption also applies if a lagging broker becomes the leader of an old epoch whose ISR includes that member.
+//! the ISR. The member is also exempt if a broker with stale metadata becomes the leader for an old epoch in which the member was
+//! still in the ISR.
 //!
 //! The check fails if a member of an acting leader's local ISR lacks a record below that leader's high watermark.
 //! The logs are compared at the same events as for `strong-isr`, and also at `IsrAdopted`. If the member is in the committed ISR
@@ -27,8 +28,8 @@ use tribunal_model::ids::ProcessId;
 pub(in crate::check) struct WeakIsr(Finding);
 
 impl WeakIsr {
-    /// Compares each leader's log with the logs of the replicas in its local ISR. If `is_compared` is true, all members of the
-    /// committed ISR are already known to match every leader, so only the other replicas are compared.
+    /// Compares each leader's log with the logs of the replicas in its local ISR. If `is_compared` is true, the members of the
+    /// committed ISR have already passed this comparison and are skipped.
     fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, is_compared: bool) {
         if self.0.is_violated() || !ledger.is_data() {
             return;

@@ -4,9 +4,9 @@
 //! `auto.offset.reset`.
 //!
 //! A response does not have to reflect a commit that happens while the request or response is in flight. The check therefore
-//! compares the response with the group's lowest committed offset since the request was sent. If the group was rewound, the lowest
-//! offset is also the latest. A commit that was never acknowledged may have been stored at any later time, even after newer
-//! commits, so its offset is also a valid response.
+//! compares the response with the group's lowest committed offset since the request was sent. If the group's offset was rewound,
+//! the most recent commit is also the lowest. A commit that was never acknowledged may have been stored at any later time, even
+//! after newer commits, so its offset is also a valid response.
 //!
 //! The check fails at the `PositionSet` event at which a consumer uses the stale offset. Responses from a former coordinator are
 //! ignored, because Kafka lets a coordinator respond until it learns that it was replaced.
@@ -55,7 +55,8 @@ impl FetchedOffset {
     fn observe_group(&mut self, event: &Event, fact: &GroupFact) {
         match fact {
             GroupFact::CoordinatorLoading { partition, epoch } => {
-                // A broker that learns of its leadership late may load the partition after its successor has loaded it.
+                // Keep the newest epoch, because a former leader with delayed metadata may load the partition after the current
+                // leader does.
                 let newest = self.coordinators.entry(partition.partition).or_insert((*epoch, event.process));
                 *newest = (*newest).max((*epoch, event.process));
             }

@@ -1,8 +1,8 @@
 //! Measures the cost of rebalances as the time during which a group's partitions have no owner.
 //!
 //! A partition becomes idle when it is revoked or lost, or when its owner terminates. The partition stays idle until its next owner
-//! has a fetch position. That owner may be the same consumer. A partition is not idle before its first assignment. At the end of
-//! the run, partitions that the latest assignment omits are not counted as idle.
+//! has a fetch position. The next owner may be the consumer that owned the partition before. A partition is not idle before its
+//! first assignment. At the end of the run, partitions that the latest assignment omits are not counted as idle.
 //!
 //! The measurement uses consumer events, so it reflects what a user would see. A partition becomes idle as soon as its owner
 //! crashes, even before the coordinator removes the member. A paused consumer that has not noticed a rebalance still owns its
@@ -85,7 +85,7 @@ impl IdleTimes {
         }
     }
 
-    /// Ends a partition's idle period if the consumer that just obtained a position owns the partition.
+    /// Ends a partition's idle period once its owner has obtained a fetch position.
     pub(in super::super) fn end(
         &mut self,
         at: Instant,

@@ -2,8 +2,8 @@
 //!
 //! The checks track two views of each group. In the *coordinator's* view, the coordinator decides which consumers are members and
 //! which partitions they own. In a *consumer's* view, the consumer owns every partition that it was assigned and has not revoked.
-//! The views can differ, because a removed consumer keeps running until it learns of its removal. Such a consumer is not a member,
-//! so the checks evaluate only its effects, such as an accepted commit or a record that is processed twice.
+//! The views can differ, because a removed consumer keeps running until it learns of its removal. A removed consumer is no longer a
+//! member, so the checks look only at the harm that it causes, such as an accepted commit or a record that is processed twice.
 //!
 //! * [`one_owner_per_partition`] checks that two live members never process the same partition at the same time.
 //! * [`no_stale_commit`] checks that only a partition's current owner commits offsets for that partition.
@@ -11,7 +11,7 @@
 //! * [`settled`] checks that groups converge, and [`rest`] checks that they then remain stable.
 //! * [`idle_time`] measures how long partitions had no owner and is not a check.
 //!
-//! Invariant: the cost of an event is proportional to the number of partitions that it mentions.
+//! Invariant: the cost of processing an event is proportional to the number of partitions in that event.
 
 pub(super) mod fetched_offset;
 pub(super) mod idle_time;
@@ -172,13 +172,13 @@ impl ObservedGroups {
     }
 
     /// Notes that a broker has become the coordinator for a partition of `__consumer_offsets`. `partitions` is that topic's
-    /// partition count. Later events report the groups that the broker loaded.
+    /// partition count. Each group that the broker loads is reported by a later event.
     pub(super) fn load(&mut self, process: ProcessId, partition: PartitionIndex, epoch: LeaderEpoch, partitions: u32) {
         self.offsets_partitions = partitions;
         if self.coordinators.get(&partition).is_none_or(|(newest, _)| *newest <= epoch) {
             self.coordinators.insert(partition, (epoch, process));
-            // The new coordinator knows only what it reads from the log. The log does not include a classic member that joined
-            // after the last assignment.
+            // The new coordinator knows only what it reads from the log. In a classic group, members that joined after the last
+            // assignment have not been written to the log.
             self.groups.retain(|group, _| offsets_partition(group, partitions) != partition);
         }
     }
@@ -207,8 +207,8 @@ impl ObservedGroups {
             | GroupFact::MemberReconciled { .. }
             | GroupFact::GroupProtocolChanged { .. }
             | GroupFact::GroupLoaded { .. } => {}
-            // Offset commits and rejected requests do not create a group here, because a consumer can commit without being a
-            // member.
+            // Do not start tracking a group for an offset commit or a rejected request, because a consumer can commit without being
+            // a member.
             _ => return,
         }
         self.groups.entry(group.clone()).or_insert_with(|| ObservedGroup::new(group)).apply(event, fact);

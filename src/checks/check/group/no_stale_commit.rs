@@ -1,8 +1,8 @@
 //! `no-stale-commit`: only a partition's current owner changes the group's committed offset for that partition.
 //!
-//! The coordinator must accept commits only from current members. It must reject a commit for a partition that another member owns.
-//! The owner may rewind the offset. A non-member may commit only while the partition has no owner. A member of a classic group must
-//! commit in the generation of the latest assignment.
+//! The coordinator must accept commits only from current members. The coordinator must also reject a commit for a partition that
+//! another member owns. A partition's owner may move the committed offset backward. A non-member may commit only while the
+//! partition has no owner. A member of a classic group must commit in the generation of the latest assignment.
 //!
 //! The `OffsetCommitted` event is emitted after the commit has been replicated. However, the check uses the group's state at the
 //! time that the commit was accepted.
@@ -29,7 +29,7 @@ impl NoStaleCommit {
         }
         self.finding.judge();
         // The coordinator validates the member when it accepts the commit, but this event is emitted after replication. If the
-        // group changed in between, the current owners do not show whether the validation was correct.
+        // group has changed since then, skip the commit, because it cannot be checked against the current assignment.
         let Some(known) = shared.groups.group(group).filter(|known| known.changed_at <= *decided) else { return };
         let what = ctx.names.partition(*partition);
         let (kind, detail) = match known.owner(*partition) {

@@ -7,7 +7,7 @@
 //! member owns. An overlap is allowed if either consumer is in one of these situations:
 //!
 //! * The coordinator has removed the consumer because its session or the rebalance timed out, or because another process took over
-//!   its `group.instance.id`. Kafka cannot stop such a consumer. If the consumer was unreachable, it may still apply an earlier
+//!   its `group.instance.id`. Kafka cannot stop such a consumer. A consumer that was unreachable may still act on an outdated
 //!   assignment.
 //! * The application has not polled within `max.poll.interval.ms`. The consumer has left the group, but the application keeps
 //!   processing the records from its last poll until it polls again. A static member keeps its membership during this time but
@@ -84,7 +84,7 @@ impl Check for OneOwnerPerPartition {
         matches!(fact, Fact::Client(ClientFact::PartitionsAssigned { .. } | ClientFact::RecordProcessed { .. }))
     }
 
-    /// Runs before the assignment is applied, in order to find the previous owner.
+    /// Evaluates a new assignment before it is applied, while each partition's previous owner is still known.
     fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         match &ctx.event.fact {
             Fact::Client(ClientFact::PartitionsAssigned { group, partitions, .. }) => {

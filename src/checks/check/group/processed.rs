@@ -9,8 +9,8 @@
 //! to process every record that it has polled, regardless of which member owns the partition.
 //!
 //! `processed-at-least-once` also fails once a live application has abandoned a record (`RecordGivenUp`) and the group has
-//! committed past that record (`CommitAnswered`), in either order. Until both have happened, the restarted application or the
-//! partition's next owner may still process the record.
+//! committed past that record (`CommitAnswered`), in either order. Until both events have occurred, the restarted application or
+//! the partition's next owner may still process the record.
 //!
 //! `processed-at-most-once` fails at the second `RecordProcessed` event for a record.
 //!
@@ -72,7 +72,7 @@ impl ProcessedAtLeastOnce {
     fn seek(&mut self, reader: ProcessId, processing: &Processing, place: Place) {
         let Place { partition, offset: position } = place;
         let progress = self.progress.entry((processing.group, partition)).or_default();
-        // Any unpolled records before the new position are skipped deliberately. Records at or after the
+        // A seek deliberately skips any records before the new position that have not been polled yet. Records at or after the
         // new position will be polled again.
         let is_left =
             |offset: &Offset, holder: Option<ProcessId>| if *offset < position { holder.is_some() } else { holder != Some(reader) };
@@ -81,7 +81,7 @@ impl ProcessedAtLeastOnce {
         progress.frontier = progress.frontier.max(Some(position));
     }
 
-    /// Checks that a consumer skips no record when it continues at `place` after a poll or a position change other than a seek. If
+    /// Checks that a consumer skips no record when its position moves to `place` for any reason other than a seek. If
     /// the position is a committed offset in a recreated topic, `old_end` is the end offset of the deleted topic's partition.
     fn go_on(
         &mut self,
@@ -111,8 +111,8 @@ impl ProcessedAtLeastOnce {
         // records.
         let dropped = progress.unprocessed.range(..position).find(|(offset, holder)| holder.is_none() && is_readable(**offset));
         let given_up =
-            // This consumer's abandoned records are not checked until the group commits past them, because a restarted consumer
-            // may still process them.
+            // Records that this consumer abandoned may still be processed after a restart, so they count as skipped only once the
+            // group commits past them.
             progress.given_up.range(..position).find(|(offset, holder)| Some(**holder) != reader && is_readable(**offset));
         if let Some(offset) = passed.or(dropped.map(|(offset, _)| *offset)).or(given_up.map(|(offset, _)| *offset)) {
             let (name, what) = (ctx.names.process(ctx.event.process), ctx.names.place(partition, offset));
@@ -193,7 +193,7 @@ impl ProcessedAtLeastOnce {
         }
     }
 
-    /// Handles the termination of a consumer. No member holds the records that the consumer had polled or abandoned.
+    /// Handles the termination of a consumer. The records that the consumer had polled or abandoned no longer belong to any member.
     fn end(&mut self, process: ProcessId) {
         for progress in self.progress.values_mut().filter(|progress| !progress.given_up.is_empty()) {
             let given_up = std::mem::take(&mut progress.given_up).into_iter();
@@ -205,7 +205,8 @@ impl ProcessedAtLeastOnce {
         unprocessed.filter(|holder| **holder == Some(process)).for_each(|holder| *holder = None);
     }
 
-    /// Discards all progress at or after `from`, where the partition's committed log was truncated.
+    /// Discards each group's progress from offset `from` onward, because the partition's committed log was truncated to that
+    /// offset.
     fn truncate(&mut self, partition: TopicPartition, from: Offset) {
         let of_partition = self.progress.iter_mut().filter(|((_, other), _)| *other == partition);
         for (_, progress) in of_partition {
@@ -243,7 +244,7 @@ impl Check for ProcessedAtLeastOnce {
             ClientFact::PositionSet { partition, offset, why, .. } => {
                 let place = Place::new(*partition, *offset);
                 match why {
-                    // The application chose this position, so it skips records on purpose.
+                    // The application requested this position, so any records are skipped intentionally.
                     PositionReason::Seek | PositionReason::Beginning | PositionReason::End | PositionReason::Timestamp => {
                         self.seek(process, processing, place);
                     }

@@ -1,9 +1,10 @@
 //! Verifies, as part of the `converges` check, that a stable group receives no new assignment until the next disruption. A group
 //! that keeps rebalancing has not converged, even if it is stable between rebalances.
 //!
-//! A new assignment is justified if the coordinator removed a member that no longer corresponds to a live consumer. A member is
-//! removed in this way when its application stops polling, or when its session expires long after its process terminated. Late
-//! expiry is common for static members. Removing a live consumer that then rejoins does not justify a new assignment.
+//! A new assignment is justified if the coordinator removed a member that no longer corresponds to a live consumer. The coordinator
+//! removes such a member when the application stops polling, or when the session of a terminated consumer finally expires. The
+//! session of a static member often expires long after its process has terminated. Removing a live consumer that then rejoins does
+//! not justify a new assignment.
 //!
 //! After a topic is created or deleted, each group may receive one more assignment at any later time. Members with a pattern
 //! subscription notice the change only when they refresh their metadata after `metadata.max.age.ms`.

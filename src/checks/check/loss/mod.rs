@@ -1,8 +1,8 @@
 //! Explains a violated check from the events of its run.
 //!
 //! For a lost record, a verdict names the broker that acknowledged the record and the replicas that had it at that time. The
-//! verdict then shows when the record became unrecoverable and how each replica lost it. It ends with the cause and the settings
-//! that prevent the loss.
+//! verdict then shows when the record became unrecoverable and how each replica lost it. The verdict ends with the cause and the
+//! settings that prevent the loss.
 //!
 //! Invariant: a verdict has at most [`Verdict::LINES_MAX`] lines.
 
@@ -27,9 +27,9 @@ use tribunal_model::ids::{ProcessId, Step};
 /// The explanation of a violated check. [`fmt::Display`] prints its [lines](Verdict::lines).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Verdict {
-    /// The headline and the evidence, followed by the cause, the fix and the commands.
+    /// The lines of the verdict: the headline, the evidence, the cause, the fix and the suggested commands.
     lines: Vec<String>,
-    /// The number of lines before the cause.
+    /// The number of lines that precede the explanation of the cause.
     evidence: usize,
     cause: Option<String>,
     fix: Option<Fix>,
@@ -146,13 +146,13 @@ impl Verdict {
         Some(fix.settings.iter().fold(self.command.clone()?, |command, setting| format!("{command} --set {setting}")))
     }
 
-    /// Notes that the problem disappeared when the run was repeated with the settings in `kept`.
+    /// Marks the settings in `kept` as a verified fix, because a rerun with those settings did not reproduce the problem.
     #[must_use]
     pub fn kept_by(self, kept: &Suggestion) -> Self {
         self.with_fix(Some(kept.to_fix(true)))
     }
 
-    /// Notes that the problem remained when the run was repeated with each list of settings in `tried`.
+    /// Notes that none of the configurations in `tried` fixed the problem in a rerun.
     #[must_use]
     pub fn kept_by_none(self, tried: &[Vec<String>]) -> Self {
         let tried: Vec<String> = tried.iter().map(|settings| settings.join(" and ")).collect();
@@ -231,7 +231,7 @@ impl<'a> VerdictWriter<'a> {
 
     fn violation(&self, result: &CheckResult) -> Verdict {
         let mut lines = vec![self.headline(result, &result.detail)];
-        // A missed deadline is detected at the next routine event, which does not explain the violation.
+        // Show only a key event, because a missed deadline is detected at whichever unrelated event comes next.
         if let Some(event) = result.step.and_then(|step| self.event(step)).filter(|event| event.is_beat()) {
             let text = event.text(&self.names, self.events).words;
             lines.push(line("Event", &format!("{} {text}", self.names.process(event.process))));
@@ -255,8 +255,8 @@ impl<'a> VerdictWriter<'a> {
         if let Some(doomed) = story.doomed_at {
             lines.push(line("Lost", &format!("{}: {}", self.when(doomed), story.doom(&self.names))));
         }
-        // The verdict has a limited number of lines, so show only the last replicas that lost the record. Those replicas explain
-        // the loss best.
+        // The verdict has a limited number of lines, so show only the last replicas that lost the record. The last removals are the
+        // most relevant to the loss.
         let shown_max = if story.holders.is_empty() { 3 } else { 2 };
         let removals = story.removals.iter().skip(story.removals.len().saturating_sub(shown_max));
         lines.extend(removals.clone().map(|removal| line("Removed", &self.removal_text(removal))));

@@ -31,7 +31,7 @@ pub(super) enum CopyRemoval {
         to: Offset,
         why: TruncationReason,
     },
-    /// The log was shorter after recovery, because of the failure in `disk`.
+    /// The log lost records during recovery. The `disk` field identifies the disk failure that caused the loss.
     Recovered {
         end: Offset,
         disk: DiskHistory,

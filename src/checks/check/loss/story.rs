@@ -95,7 +95,7 @@ impl<'a> LossStory<'a> {
             }
             _ => None,
         });
-        // A restarted producer can reuse a send ID, so the last match is the acknowledged record.
+        // A restarted producer can reuse a send ID, so use the most recent send with this ID.
         let sent = sent.last();
         Some(Self {
             place,
@@ -159,7 +159,7 @@ pub(super) struct Fold {
 }
 
 impl Fold {
-    /// Creates a tracker that follows the record with this digest from its acknowledgment or commit onward.
+    /// Creates a tracker for the record with the given digest. Tracking starts when the record is acknowledged or committed.
     pub(super) fn new(place: Place, digest: Digest, acked_at: Step) -> Self {
         Self {
             place,
@@ -187,7 +187,7 @@ impl Fold {
                 }
             }
             Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, new, epoch, .. }) if self.is_mine(*partition) => {
-                // Another leader may commit another record at the same offset.
+                // Verify that this leader has the record, because it may have committed a different record at the same offset.
                 self.was_committed |= *new > self.place.offset && self.has(event.process);
                 self.ledger.advance_committed(event.process, *epoch, *new);
             }
@@ -262,7 +262,7 @@ impl Fold {
         });
     }
 
-    /// Stores a disk failure that has affected the log since its last recovery.
+    /// Notes a disk failure, keeping only the most severe failure since the log was last recovered.
     fn blame(&mut self, process: ProcessId, what: DiskHistory) {
         let worst = self.disks.entry(process).or_default();
         *worst = what.max(*worst);

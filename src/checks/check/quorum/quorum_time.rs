@@ -1,9 +1,9 @@
 //! Measures how long the metadata quorum had no leader or several leaders, and counts voter set changes.
 //!
 //! Two simultaneous leaders are not a safety violation, because they have different epochs and only one of them can commit. The
-//! time is measured because KAFKA-15489 concerns how long an old leader keeps serving requests.
+//! overlap is still measured, because KAFKA-15489 is about how long a former leader keeps serving requests.
 //!
-//! Invariant: at every event, the counters cover the time up to the latest leadership change.
+//! Invariant: the counters always include all time up to the latest leadership change.
 
 use tribunal_model::sorted::SortedSet;
 

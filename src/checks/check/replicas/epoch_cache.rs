@@ -48,7 +48,7 @@ impl EpochCache {
         }
     }
 
-    /// Verifies before an append or a truncation that the cache has the epoch of the last record.
+    /// Verifies that the cache has the correct epoch for the log's last record. This method runs before each append or truncation.
     fn judge_end(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
         let Some(copy) = ledger.copy(ctx.event.process).filter(|_| !self.0.is_violated()) else { return };
         let Some(last) = copy.end().previous() else { return };

@@ -31,7 +31,7 @@ pub(in crate::check) struct FencedNotInIsr {
     brokers: SortedMap<BrokerId, ObservedRegistration>,
     fenced: BrokerSet,
     leaving: BrokerSet,
-    /// The brokers that were fenced at the current instant. More events from the same controller decision may follow.
+    /// The brokers that were fenced at the current instant. The events that remove these brokers from ISRs may still follow.
     just_fenced: Option<(Instant, BrokerSet)>,
     keeps_last_member: bool,
     finding: Finding,
@@ -82,8 +82,8 @@ impl FencedNotInIsr {
         let Some(now) = ledger.facts.clone().filter(|_| !self.finding.is_violated()) else { return };
         self.finding.judge();
         self.require_unfenced(ctx, ledger, &now, self.fenced);
-        // Within a leader epoch, the ISR grows only through the leader's proposals (KIP-497). A new epoch gets its ISR from the
-        // election.
+        // Within a leader epoch, the ISR grows only through the leader's proposals (KIP-497). The initial ISR of a new epoch is
+        // determined by the election.
         let Some(before) = before.filter(|before| before.epoch == now.epoch) else { return };
         for joined in now.isr.iter().filter(|broker| !before.isr.contains(*broker)) {
             self.judge_joined(ctx, ledger, joined);
@@ -150,7 +150,7 @@ impl Check for FencedNotInIsr {
         Self { keeps_last_member: !promises.variants.elr.is_on(), ..Self::default() }
     }
 
-    /// Returns true for all events, because any event can show that simulated time has advanced.
+    /// Returns true for all events, because the check must notice whenever simulated time advances.
     fn precedes(_fact: &Fact) -> bool {
         true
     }

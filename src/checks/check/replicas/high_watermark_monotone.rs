@@ -1,8 +1,8 @@
 //! `high-watermark-monotone`: a leader's high watermark never decreases within a leader epoch.
 //!
 //! A record that consumers could read from a leader must stay readable while that broker remains the leader. A new leader may start
-//! with a lower high watermark, because followers learn the high watermark one fetch late. KIP-207 hides this decrease from
-//! consumers.
+//! with a lower high watermark, because followers learn the high watermark one fetch late. KIP-207 prevents consumers from seeing
+//! the lower high watermark.
 //!
 //! The check fails at a `HighWatermarkAdvanced` or `BecameLeader` event that lowers a broker's high watermark within an epoch.
 //!

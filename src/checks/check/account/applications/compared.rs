@@ -35,7 +35,7 @@ pub struct TopicRecords(BTreeMap<Vec<u8>, Named>);
 #[derive(Clone, Copy, Debug)]
 struct Named {
     count: u64,
-    /// The earliest position of any of these records in the overall send order.
+    /// The position of the first such record in the order in which all records were sent.
     number: u64,
     has_key: bool,
 }

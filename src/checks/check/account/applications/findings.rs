@@ -51,7 +51,8 @@ pub struct Findings {
     pub too_early: BTreeSet<FaultIndex>,
 }
 
-/// A problem that fails an application test unless the user allows it. The pair holds the problem's keyword and its description.
+/// A problem that makes an application test fail unless the user explicitly allows it. The tuple holds a keyword that identifies
+/// the problem, and a description.
 pub type Complaint = (&'static str, &'static str);
 
 impl Findings {

@@ -15,7 +15,7 @@ pub(super) struct Reading {
     committed: BTreeMap<(GroupId, TopicPartition), Offset>,
     /// All partitions that were ever assigned to each group.
     assigned: BTreeMap<GroupId, BTreeSet<TopicPartition>>,
-    /// The times at which each partition's high watermark reached each offset.
+    /// The history of each partition's high watermark, as pairs of offset and time.
     ends: BTreeMap<TopicPartition, Vec<(Offset, Instant)>>,
     /// The time of each group's first assignment. For records that were written before the assignment, the wait is measured from
     /// the assignment.
@@ -47,7 +47,8 @@ impl Reading {
         self.began.entry(group.clone()).or_insert(at);
     }
 
-    /// Tracks a client's fetch from a partition. `skips_records` returns whether any records precede the fetch offset.
+    /// Tracks a client's fetch from a partition. The `skips_records` closure returns whether the partition has records before the
+    /// fetch offset.
     pub(super) fn fetched(
         &mut self,
         (client, name): (ProcessId, &str),
@@ -69,7 +70,7 @@ impl Reading {
         self.committed.get(&(group.clone(), partition)).copied()
     }
 
-    /// Tracks a group's offset commit. `oldest` is the offset of the first record that the group had not committed before.
+    /// Tracks a group's offset commit. `oldest` is the offset of the oldest record that this commit covers for the first time.
     pub(super) fn committed(
         &mut self,
         group: &GroupId,
