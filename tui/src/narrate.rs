@@ -26,7 +26,7 @@ pub struct Score {
 struct Narrator<'a, O> {
     recording: &'a Recording,
     out: O,
-    /// Whether non-ASCII letters are replaced too.
+    /// Whether to replace non-ASCII letters in the output, in addition to non-ASCII symbols.
     ascii: bool,
     /// The last step that was printed.
     narrated_to: Option<Step>,

@@ -14,7 +14,7 @@ New to Kafka? Start here:
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Choice {
     pub name: String,
-    /// The scenario's description. The list shows only the first sentence.
+    /// The scenario's description. The scenario list shows only the first sentence of the description.
     pub story: String,
 }
 

@@ -150,7 +150,8 @@ impl Receipts {
 fn student_of(path: &Path) -> Option<String> {
     let name = path.file_name()?.to_string_lossy().into_owned();
     let end = name.to_lowercase().find(".receipt").or_else(|| name.find('.')).unwrap_or(name.len());
-    // Lowercasing can change a string's length in bytes. If that makes the index invalid, use the text before the first dot.
+    // Lowercasing can change a string's length in bytes. If `end` is therefore not a valid index into `name`, use the text before
+    // the first dot.
     Some(name.get(..end).or_else(|| name.split('.').next()).unwrap_or_default().to_owned())
 }
 

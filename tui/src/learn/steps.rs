@@ -59,8 +59,8 @@ pub(super) fn of_disorder(trace: &Trace, key: &str) -> Option<Vec<Step>> {
     None
 }
 
-/// The maximum number of counter increments for which steps are reported. If a counter exceeds this number of increments, no single
-/// step is significant.
+/// The maximum number of counter increments for which steps are reported. If a counter is incremented more often than this, no
+/// single increment is worth showing.
 const RISES_MAX: usize = 50;
 
 /// Returns the steps to show when an expected event did not occur. These steps are the last faults or, if no fault was injected,

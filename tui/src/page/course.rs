@@ -82,7 +82,7 @@ pub struct ExerciseTask {
     /// The student's current answer.
     pub text: String,
     pub hints: usize,
-    /// The link to the exercise's scenario. A shop exercise has no link, because its answer is the scenario.
+    /// The link to the exercise's scenario. A shop exercise has no link, because the student writes the scenario.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub story: Option<String>,
 }
@@ -94,7 +94,7 @@ pub struct Graded {
     pub goals: Vec<(String, bool)>,
     /// The explanation of the first failed goal: the observed result, the rule and the relevant steps.
     pub miss: Vec<(&'static str, String)>,
-    /// A note that is shown after the student passes.
+    /// A note that is shown after the student passes the exercise.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
     /// The link to the run that demonstrates the result.

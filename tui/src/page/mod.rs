@@ -4,13 +4,13 @@
 //! page.js ── request ──▶ Page ── screen::update ──▶ Model ── screen::frame ──▶ rows of text ── reply ──▶ page.js
 //! ```
 //!
-//! The web page can reach a `Page` in two ways. The `Page` runs either in a WebAssembly module (`web/`) or in the `tribunal open`
+//! The `Page` that handles the browser's requests runs either in a WebAssembly module (`web/`) or in the `tribunal open`
 //! process, which serves it over HTTP.
 //!
 //! * [`course`] serves the exercises.
 //! * [`link`] encodes a run and one of its frames as a URL fragment.
 //! * [`run`](mod@run) executes the run that a link describes.
-//! * [`picture`] reruns the animation with the user's changes.
+//! * [`picture`] regenerates the animation with the user's settings and faults.
 //! * [`rows`](mod@rows) converts a frame to styled text, and [`words`] describes a frame for screen readers.
 //!
 //! Invariant: every request gets a reply, and no request leaves the web page unusable.
@@ -271,7 +271,7 @@ impl Page {
             }
             PageRequest::Button { name } => self.update(|model| {
                 let button = buttons(model).into_iter().find(|(binding, _)| binding.name == name);
-                // The button for a multiple-choice answer is named after that answer's letter.
+                // In a multiple-choice question, the name of each button is the letter of its choice.
                 let letter = || keys::message(pressed(&name, false)?, &model.overlay);
                 button.map(|(binding, _)| (binding.action)()).or_else(letter)
             }),

@@ -20,7 +20,7 @@ use crate::stories::suggestion;
 /// of memory, which must hold both a modified run and the original run.
 pub(super) const EVENTS_MAX: u64 = 500_000;
 
-/// The link options that determine the run. The other options select a frame of that run.
+/// The options in a link that affect the simulation. All other options only select the frame to display.
 const OF_RUN: [&str; 5] = ["seed", "set", "fault", "choose", "randomness"];
 
 /// The source text of each scenario that is not embedded, keyed by the name used in its link.

@@ -26,7 +26,7 @@ fn text(shown: &ShownFrame) -> String {
     shown.rows.iter().map(|row| row.iter().map(|piece| piece.text.as_str()).collect::<String>() + "\n").collect()
 }
 
-/// Returns the frame that a link shows in a different browser.
+/// Opens a frame's link in a new `Page`, as another browser would, and returns the resulting frame.
 fn elsewhere(shown: &ShownFrame) -> ShownFrame {
     open(&mut Page::default(), &shown.link)
 }
@@ -88,7 +88,7 @@ fn an_edited_scenario_runs_and_travels_in_the_link() {
 #[test]
 fn a_scenario_that_is_too_long_for_a_link_is_a_file() {
     let mut page = Page::default();
-    // Use numbers without a pattern so that the text does not compress well.
+    // Use pseudorandom numbers so that the text does not compress well.
     let numbers =
         |count: u64| (1..count).map(|number| format!("# {:x}\n", number.wrapping_mul(0x9E37_79B9_7F4A_7C15))).collect::<String>();
     for count in [1_000, 10_000] {

@@ -23,7 +23,7 @@ use crate::screen::{Model, Recording, ViewKind, theme};
 
 /// The number of columns to the left of the text, which hold a marker and the time.
 const LEFT: i32 = 12;
-/// The maximum number of rows for one step.
+/// The maximum number of screen rows used to describe one step.
 const ROWS: i32 = 3;
 
 pub(super) struct FuturesView;
@@ -197,7 +197,7 @@ fn rows(model: &Model, fork: &Fork, sides: [(i32, i32); 2], pane: &mut Pane<'_>)
     }
 }
 
-/// Suggests a change to try when there is no second run yet.
+/// Draws a suggested what-if change, which is shown until there is a second run to compare.
 fn proposal(model: &Model, pane: &mut Pane<'_>) {
     pane.heading(0, "Futures", "f what if");
     let mut y = 2;

@@ -54,7 +54,8 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     let columns = pane.width() - 3;
     let paragraphs = paragraphs(model, columns);
     let rows = usize::try_from(pane.height() - 1).unwrap_or(0);
-    // If there are too few rows, truncate the first paragraph, because the user needs the question or the steps to continue.
+    // If there are too few rows, truncate the first paragraph, because the user cannot continue without seeing the question or the
+    // supporting steps.
     let later: usize = paragraphs.iter().skip(1).map(|paragraph| paragraph.lines.len()).sum();
     let mut y = 1;
     for (index, paragraph) in paragraphs.iter().enumerate() {
@@ -112,7 +113,7 @@ fn question_lines(model: &Model, moment: &Moment, question: &Question, columns: 
     ]
 }
 
-/// Packs as many parts into each line as will fit.
+/// Joins `parts` into lines, with as many on each line as fit in `columns`.
 fn side_by_side(parts: &[String], columns: i32) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for part in parts {

@@ -13,7 +13,7 @@ pub fn draw(model: &Model, followed: &FollowedRecord, pane: &mut Pane<'_>) {
     let rows = pane.height() - 1;
     let text = followed.moments.get(here).map_or("", |moment| moment.text.as_str());
     let needed = i32::try_from(wrapped(text, pane.width() - 16).len()).unwrap_or(1).min(rows);
-    // Give half of the remaining rows to earlier steps, or more if only a few later steps follow.
+    // Use half of the remaining rows for earlier steps, plus any rows that the later steps do not need.
     let later = i32::try_from(known.saturating_sub(here + 1)).unwrap_or(i32::MAX);
     let before = (rows - needed - later.min((rows - needed) / 2)).max(0);
     let first = here.saturating_sub(usize::try_from(before).unwrap_or(0));

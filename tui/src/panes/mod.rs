@@ -47,7 +47,7 @@ macro_rules! views {
                 match self { $(Self::$kind => &$view),* }
             }
 
-            /// Returns the action of the view's number key.
+            /// Returns the action that is bound to the view's number key.
             pub(crate) fn action(self) -> fn() -> ScreenMessage {
                 match self { $(Self::$kind => || ScreenMessage::Show(Self::$kind)),* }
             }

@@ -98,7 +98,7 @@ impl<'a> Pane<'a> {
         (from..end).all(|x| self.cell(x, y).is_some_and(|cell| cell.symbol() == " "))
     }
 
-    /// Returns whether a cell is the space between two words. A glyph drawn there would make the words run together.
+    /// Returns whether a cell is the space between two words. Drawing a glyph in such a cell would join the two words.
     #[must_use]
     pub fn is_between_words(&mut self, x: i32, y: i32) -> bool {
         let is_letter = |cell: &mut ratatui_core::buffer::Cell| cell.symbol().chars().all(char::is_alphanumeric);
@@ -222,7 +222,7 @@ pub fn distinct(names: &[&str], most: i32) -> Vec<String> {
     if differ(&in_middle) {
         return in_middle;
     }
-    // Removing the common prefix moves the difference to the front.
+    // Remove the common prefix so that the names differ in their first characters.
     let common = names.iter().skip(1).fold(names.first().map_or(0, |name| name.chars().count()), |common, name| {
         let first = names.first().map_or("", |first| *first);
         first.chars().zip(name.chars()).take(common).take_while(|(one, other)| one == other).count()

@@ -7,7 +7,7 @@ use super::put::{Pane, wrapped};
 use super::targets::ClickTarget;
 use crate::screen::{Model, theme};
 
-/// The width below which the pane wraps the text of linked events.
+/// The pane width below which the descriptions of an event's causes and of the next event are wrapped.
 const NARROW: i32 = 78;
 
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {

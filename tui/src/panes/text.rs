@@ -78,7 +78,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     }
 }
 
-/// A line with its text, which is formatted once per frame.
+/// A line of the Story view, with its text formatted once per frame.
 struct TextRow<'a> {
     line: StoryLine<'a>,
     sign: char,
@@ -99,7 +99,7 @@ fn text(model: &Model, pane: &mut Pane<'_>) {
     let Some(here) = model.line_at(model.cursor()) else { return };
     let rows = pane.height() - 1;
     let row = TextRow::new(model, here, pane.width());
-    // The lines above the cursor fill half of the pane, or more if only a few lines follow the cursor.
+    // Use half of the pane for the lines above the cursor, plus any rows that the lines below the cursor do not need.
     let below = lines(model, here, rows, pane.width(), Model::line_after);
     let taken = below.iter().map(|row| row.rows).sum::<i32>() + row.rows;
     let mut lines = lines(model, here, (rows - taken).max(rows / 2 - row.rows), pane.width(), Model::line_before);
@@ -115,7 +115,7 @@ fn text(model: &Model, pane: &mut Pane<'_>) {
     }
 }
 
-/// Returns as many lines after or before `from` as fit in `rows` rows.
+/// Returns the lines that follow or precede `from`, stopping when `rows` rows are full.
 fn lines<'a>(
     model: &'a Model,
     from: StoryLine<'a>,
@@ -140,7 +140,7 @@ fn lines<'a>(
     lines
 }
 
-/// Returns the symbol and text of a line.
+/// Returns the symbol and text for a line of the Story view.
 fn words(model: &Model, line: StoryLine<'_>) -> (char, String) {
     match line {
         StoryLine::Folded(folded) => ('⋯', folded.text.clone()),

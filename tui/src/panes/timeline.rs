@@ -20,7 +20,7 @@ const STORY_MIN: u16 = 4;
 /// The margin on each side of the bar, in columns.
 const EDGE: i32 = 2;
 
-/// Draws the timeline. `has_command` indicates that the title bar already shows the command in separate rows.
+/// Draws the timeline. `has_command` is true if the title bar already has dedicated rows for the command that reproduces the frame.
 pub fn draw(model: &Model, has_command: bool, pane: &mut Pane<'_>) {
     let playing = if model.is_playing { "playing" } else { "paused" };
     let beats = &model.recording.beats;
@@ -48,7 +48,8 @@ pub fn draw(model: &Model, has_command: bool, pane: &mut Pane<'_>) {
     let end = end(model);
     let here = column(model.now(), end, cells);
     match &model.other {
-        // Both runs share one time axis, with the original run on top. The two bars leave no row for labels.
+        // Both runs share one time axis, with the original run on top. Labels are omitted, because the second run's bar takes their
+        // row.
         Some(other) => {
             bar(other, end, pane, 1);
             bar(model, end, pane, 2);
@@ -109,7 +110,7 @@ fn bar(model: &Model, end: Instant, pane: &mut Pane<'_>, y: i32) {
         pane.glyph(EDGE + x, y, glyph, style);
     }
     // The markers are sorted by time. If several markers share a column, the most important marker is shown. A long run has tens of
-    // thousands of markers, so each column is located only once.
+    // thousands of markers, so process them one column at a time.
     let mut marks = model.recording.marks.as_slice();
     while let Some(first) = marks.first() {
         let x = column(first.at, end, cells);

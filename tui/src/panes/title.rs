@@ -1,5 +1,5 @@
 //! Draws the title bar, which shows the view tabs and the command that reproduces the frame. On a narrow screen, the command moves
-//! to the timeline's heading. A long command gets separate rows.
+//! to the timeline's heading. A long command is shown in its own rows.
 
 use super::put::{Pane, shortened, width, wrapped};
 use crate::screen::{Model, ViewKind, theme};
@@ -12,7 +12,7 @@ const ROWS_MAX: usize = 4;
 /// `key event 2398/5739` and the horizontal lines around it.
 const BESIDE_COMMAND: i32 = 27;
 
-/// The place where the command is shown.
+/// The screen location of the command that reproduces the frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CommandRow {
     BesideTabs,

@@ -16,7 +16,7 @@ pub(crate) struct ViewText {
     pub option: &'static str,
     /// The description for `--help`, without a final period.
     pub about: &'static str,
-    /// The description in the list of keyboard shortcuts.
+    /// The help text for the number key that selects the view.
     pub key: &'static str,
     /// The view's symbols with their meanings, most frequent first. A test checks that no glyph is missing.
     pub symbols: &'static [(&'static str, &'static str)],
@@ -39,7 +39,7 @@ pub(crate) trait ScreenView {
         0
     }
 
-    /// Returns whether the view also uses the area of the process and check lists.
+    /// Returns whether the view extends over the side panel, which normally lists the processes and checks.
     fn covers_side(&self) -> bool {
         false
     }

@@ -420,7 +420,8 @@ fn read_tool(tool: &'static CommandSpec, words: &[String]) -> Result<ReadLine, C
     if let Some(word) = options.words.first().filter(|_| tool.words.is_empty()) {
         return Err(CommandError::invalid(format!("unexpected argument `{word}` for {}", tool.name)));
     }
-    // The console tools use this file to configure their clients. The other tools use it only for connection settings.
+    // Kafka's console tools configure their clients from the `--command-config` file. Kafka's other tools read only connection
+    // settings from that file.
     if !tool.name.starts_with("kafka-console-")
         && let Some(file) = options.get("command-config")
     {

@@ -24,7 +24,7 @@ pub(super) enum ConfigOwner {
     Cluster,
 }
 
-/// Formats the resource in admin command syntax.
+/// Formats the resource as it is written in an admin command.
 impl fmt::Display for ConfigOwner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -329,8 +329,8 @@ fn missing_broker(error: CommandError, resource: &ConfigOwner, call: &str) -> Co
     error
 }
 
-/// Replaces an error's message with the reason why the first invalid configuration entry was rejected. The message is kept if the
-/// entry alone does not reveal the reason.
+/// Replaces an error's message with the reason why the first invalid configuration entry was rejected. The original message is kept
+/// if the reason cannot be determined from the entry alone.
 fn explained(error: CommandError, resource: &ConfigOwner, set: &[(String, String)]) -> CommandError {
     let error = missing_broker(error, resource, "incrementalAlterConfigs");
     let owner = resource.owner();

@@ -1,7 +1,8 @@
 //! `kafka-dump-log.sh`: prints the segments of a log.
 //!
-//! A segment file is identified by the last two components of its path, such as `orders-0/00000000000000000000.log`. The preceding
-//! component can name a server, as in `b2/orders-0/…`. If the path names no server, the partition's leader is used.
+//! A segment file is identified by the last two components of its path, such as `orders-0/00000000000000000000.log`. The path
+//! component before the partition directory can name a server, as in `b2/orders-0/…`. If the path names no server, the partition's
+//! leader is used.
 //!
 //! Kafka differs: Kafka's tool decodes the records of an internal topic only if the matching decoder option is given, and it can
 //! also print indexes.

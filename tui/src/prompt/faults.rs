@@ -21,7 +21,7 @@ use super::times::in_one_unit;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ActiveFault {
     number: usize,
-    /// The paused processes, or the two sides of a link.
+    /// The fault's targets: either the paused processes or the processes at each end of a failed link.
     sides: Vec<Side>,
     description: String,
     /// The command that ends the fault, either `resume` or `heal`.
@@ -242,7 +242,7 @@ pub(super) fn server_names(text: &str) -> String {
     text.split(',').map(name).collect::<Vec<_>>().join(",")
 }
 
-/// Starts a fault that stays active until a command ends it. The cluster assigns the fault's number.
+/// Starts a fault that stays active until a command ends it. The cluster assigns a number that identifies the fault.
 fn lasting(fault: String, active: ActiveFault) -> Result<LineAction, CommandError> {
     LineAction::run(move |cluster| {
         let duration_key = if active.ended_by == "resume" { "resume-after" } else { "heal-after" };
@@ -274,9 +274,9 @@ impl ActiveFault {
     }
 }
 
-/// Waits until the restarted brokers are back in service, so that a script can continue with the next broker. The shell waits only
-/// when the cluster serves external clients. Without external clients, no time passes between commands, and waiting would hide the
-/// events during the restart.
+/// Waits until the restarted brokers are back in service, so that a script can continue with the next broker. This wait applies
+/// only if the cluster serves external clients. Without external clients, no time passes between commands, and waiting would hide
+/// the events during the restart.
 fn serves_again(live: &mut Live, struck: &Struck) -> bool {
     let brokers = struck.matched.iter().flatten().filter_map(|process| match process {
         ProcessId::Broker(broker) => Some(*broker),

@@ -62,7 +62,7 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     unsupported: "export from-file validate-regex",
 };
 
-/// The actions that each option is valid with. Kafka's tool rejects all other combinations of option and action.
+/// Maps each option to the actions that accept it. Kafka's tool rejects all other combinations of option and action.
 const VALID_WITH: [(&str, &[&str]); 3] = [
     ("group", &["describe", "delete", "reset-offsets", "delete-offsets"]),
     ("all-groups", &["describe", "delete", "reset-offsets"]),
@@ -171,8 +171,8 @@ impl GroupFilter {
     }
 }
 
-/// The optional columns and filters of `list`. A column is printed if its field is `Some`. If the field contains any values, only
-/// the groups that match one of those values are printed.
+/// The optional columns and filters of `list`. Each field that is `Some` adds a column to the output. A non-empty list also limits
+/// the output to the groups that match one of its values.
 struct ListedGroups {
     states: Option<Vec<String>>,
     types: Option<Vec<String>>,
@@ -220,7 +220,7 @@ fn list_groups(live: &mut Live) -> Result<BTreeMap<String, (GroupKind, GroupStat
     Ok(groups)
 }
 
-/// The view of a group that `describe` prints.
+/// Selects which table `describe` prints for a consumer group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum GroupColumns {
     Offsets { with_epochs: bool },

@@ -4,7 +4,7 @@ use super::commands::{COMMANDS, CommandSpec, Usage};
 
 /// The minimum supported terminal width, in columns.
 const WIDTH: usize = 80;
-/// The column at which the description starts for a short usage form.
+/// The column at which a command's description starts if it fits on the same line as the usage.
 const EFFECT_COLUMN: usize = 28;
 
 /// Returns the help for all commands.

@@ -180,7 +180,7 @@ pub(super) fn follow(cluster: &mut PromptCluster, mut news: Vec<Event>) -> Strin
 mod tests {
     use crate::prompt::PromptSession;
 
-    /// Runs the lines and returns the last reply.
+    /// Executes each line in the shell session and returns the output of the last line.
     fn last(session: &mut PromptSession, lines: &[&str]) -> String {
         lines.iter().map(|line| session.execute(line).text).last().unwrap_or_default()
     }

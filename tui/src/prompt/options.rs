@@ -235,7 +235,7 @@ pub(super) fn one_pair(text: &str) -> Result<(String, String), CommandError> {
     pair.map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned())).ok_or_else(wrong)
 }
 
-/// Parses `a=b,c=d`. A part without `=` continues the previous value, as in `cleanup.policy=compact,delete`.
+/// Parses `a=b,c=d`. A list item without `=` is appended to the previous value, as in `cleanup.policy=compact,delete`.
 pub(super) fn loose_pairs(text: &str) -> Result<Vec<(String, String)>, CommandError> {
     let mut joined: Vec<String> = Vec::new();
     for part in split_list(text) {

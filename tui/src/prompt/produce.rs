@@ -62,8 +62,8 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     unsupported: "reader-config",
 };
 
-/// The options that set a producer configuration key. The third element is the tool's default, if it differs from the producer's
-/// default.
+/// The options that set a producer configuration key. The third field of each tuple is the tool's default, if it differs from the
+/// producer's default.
 const OPTION_KEYS: [(&str, &str, Option<&str>); 10] = [
     ("request-required-acks", "acks", None),
     ("request-timeout-ms", "request.timeout.ms", Some("1500")),
@@ -134,7 +134,7 @@ fn line_producer(options: &mut Options) -> Result<LineProducer, CommandError> {
 pub(super) struct StoredRecord {
     /// The record's location, such as `orders-0 at offset 3`.
     pub(super) place: String,
-    /// A note that is present if the topic was created automatically for this record.
+    /// A note for the user if sending this record caused the topic to be created automatically.
     pub(super) note: Option<String>,
 }
 
@@ -152,7 +152,7 @@ pub(super) fn send(
     let live = &mut cluster.live;
     let exists = is_known || topic_exists(live, topic)?;
     if let Some(partition) = record.partition {
-        // The brokers create a topic with `num.partitions` partitions, which is 1 in this cluster.
+        // An automatically created topic has one partition, because `num.partitions` is 1 in this cluster.
         let count = if exists { admin::topic(live, topic)?.partitions.len() } else { 1 };
         if usize::try_from(partition).is_ok_and(|partition| partition >= count) {
             return Err(CommandError::from_code(ErrorCode::UnknownTopicOrPartition, &format!("{topic}-{partition}")));

@@ -68,8 +68,8 @@ impl LineFormat {
         })
     }
 
-    /// Splits off the part before `separator`, if the format has that part. If the line does not contain the separator, returns the
-    /// separator as the error.
+    /// Splits a line at `separator`, or leaves the line whole if `separator` is `None`. If the line does not contain the separator,
+    /// returns the separator as the error unless `ignore_error` is set.
     fn split<'l, 's>(&self, line: &'l str, separator: Option<&'s str>) -> Result<(Option<&'l str>, &'l str), &'s str> {
         let Some(separator) = separator else { return Ok((None, line)) };
         match line.split_once(separator) {
@@ -90,7 +90,7 @@ impl HeaderFormat {
     }
 }
 
-/// A producer that sends lines as records.
+/// A producer that sends each input line as a record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct LineProducer {
     pub(super) topic: String,
@@ -126,7 +126,7 @@ pub(super) enum InputLine {
 }
 
 impl ProducerInput {
-    /// Creates the input state for a producer. If `producer` is `None`, all lines are skipped.
+    /// Creates the input state for a producer. If `producer` is `None`, every input line is discarded.
     pub(super) fn new(producer: Option<LineProducer>, delimiter: Option<String>) -> Self {
         Self { is_skipping: producer.is_none(), producer, delimiter, lines: 0, sent: 0, skipped: 0 }
     }
@@ -147,8 +147,8 @@ impl ProducerInput {
             // Kafka's console producer sends an empty line as a record and exits on Ctrl-D. A script cannot contain Ctrl-D, so an
             // empty line ends the input instead.
             None if line.is_empty() => return InputLine::End,
-            // Tutorials stop the producer with Ctrl-C or Ctrl-D before they run the next tool. A script cannot contain these
-            // keystrokes, so a line that invokes a tool ends the input.
+            // Tutorials stop the producer with Ctrl-C or Ctrl-D before they run the next tool. A script cannot contain Ctrl-C or
+            // Ctrl-D, so a line that invokes a Kafka tool ends the producer's input.
             None if commands::find_tool(line).is_some() => return InputLine::Command,
             _ => {}
         }

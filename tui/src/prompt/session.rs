@@ -18,7 +18,7 @@ use super::{delays, members, produce, words};
 /// A session that runs commands against a simulated cluster of three brokers and one controller.
 pub struct PromptSession {
     cluster: PromptCluster,
-    /// The producer that receives the following lines, if any.
+    /// The producer that sends subsequent input lines as records, if any.
     input: Option<ProducerInput>,
     /// The text of the preceding lines that ended with a backslash.
     continued: String,
@@ -33,7 +33,7 @@ pub struct LineReply {
     pub next: AfterLine,
 }
 
-/// The action that the caller must take after a line.
+/// The action that the caller must take after the shell has executed a line.
 pub enum AfterLine {
     Continue,
     /// Open the terminal UI with this scenario, which reproduces the commands that the session has run so far.
@@ -174,15 +174,15 @@ impl PromptSession {
         self.fail(&CommandError::invalid(why))
     }
 
-    /// Ends a producer's input or discards a continued line. Returns `None` if neither is in progress.
+    /// Ends a producer's input or discards a continued line. Returns `None` if there is no producer input or continued line.
     pub fn end_input(&mut self) -> Option<String> {
         let is_continued = !std::mem::take(&mut self.continued).is_empty();
         let summary = self.input.take().map(|input| input.summary());
         summary.or_else(|| is_continued.then(String::new))
     }
 
-    /// Stops skipping the input of a rejected producer command, once all the lines that were pasted with the command have been
-    /// read.
+    /// Stops discarding the input lines of a rejected producer command. Call this method after reading all the lines that were
+    /// pasted with the command.
     pub fn end_skipped_input(&mut self) -> Option<String> {
         self.input.take_if(|input| input.skips_to_end()).map(|input| input.summary())
     }
@@ -297,8 +297,8 @@ fn read_with_here_document(line: &str) -> (Result<Option<ReadLine>, CommandError
     if delimiter.is_some() && !has_input { (commands::read(line), None) } else { (read, delimiter) }
 }
 
-/// Returns whether records are expected after a rejected line. This is the case if the line invokes a producer without an inline
-/// record and without input from a file or a pipe.
+/// Returns whether the lines after a rejected command are probably records. Records are expected if the command starts a producer
+/// that has no inline record and does not read from a file or a pipe.
 fn expects_records(line: &str) -> bool {
     let Ok(words) = words::split(line) else { return false };
     if words.iter().any(|word| word == "|" || word.starts_with('<')) {
@@ -310,8 +310,7 @@ fn expects_records(line: &str) -> bool {
     if words.iter().any(|word| word == "--tombstone") {
         return false;
     }
-    // Match `produce TOPIC` with any options. Such a line has exactly one positional argument, or none if an option names the
-    // topic.
+    // Match `produce TOPIC` with any options. The topic is the only positional argument, unless it is given as an option.
     let is_option = |word: &String| word.starts_with("--");
     let takes_next = |word: &String| is_option(word) && !word.contains('=');
     let values = words.iter().zip(words.iter().skip(1)).filter(|(before, word)| !is_option(word) && !takes_next(before));

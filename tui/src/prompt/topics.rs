@@ -68,7 +68,7 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     ..AllowedOptions::NONE
 };
 
-/// The actions that each option is valid with. Kafka's tool rejects all other combinations of option and action.
+/// Maps each option to the actions that accept it. Kafka's tool rejects all other combinations of option and action.
 const VALID_WITH: [(&str, &[&str]); 11] = [
     ("partitions", &["create", "alter"]),
     ("replication-factor", &["create"]),

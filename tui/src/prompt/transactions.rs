@@ -194,7 +194,7 @@ fn list(live: &mut Live, filter: &TransactionFilter) -> Result<String, CommandEr
         if filter.pattern.as_ref().is_some_and(|pattern| !pattern.matches(&id)) {
             continue;
         }
-        // A transactional ID can expire between the two requests.
+        // A transactional ID can expire after it is listed and before it is described.
         let Ok((coordinator, facts)) = admin::transaction(live, &id) else { continue };
         // Kafka measures the duration from the start of this transactional ID's last transaction, even if that transaction has
         // ended. If the ID has never been used for a transaction, the start time is -1.

@@ -190,8 +190,8 @@ pub(super) fn readers(survey: &Survey, partition: TopicPartition, lives: &[&Life
     readers
 }
 
-/// Returns the offsets at which the animated records are stored. The remaining slots show later offsets only if those offsets are
-/// never written to. An empty slot therefore never hides a record.
+/// Returns the offsets at which the animated records are stored. Any spare slots in the drawn log are given later offsets, but only
+/// offsets that are never written to. A slot that is drawn empty is therefore really empty.
 fn offsets(survey: &Survey, main: &Life, lives: &[&Life]) -> Vec<Offset> {
     let mut offsets = distinct([main].iter().chain(lives).flat_map(|life| &life.stored).map(|(_, offset, _)| *offset));
     offsets.truncate(SLOTS);

@@ -19,7 +19,7 @@ const FADE: i64 = 250;
 /// The space that a standalone SVG file reserves for the caption above the drawing and for the note about omitted details below it.
 const ABOVE: i64 = 60;
 const BELOW: i64 = 26;
-/// The duration and distance of the falling motion that shows a record being removed from a log.
+/// The duration and distance of the drop animation that is played when a record is removed from a log.
 const FALL: (i64, i64) = (650, 46);
 /// The size of a moving record, as a percentage of its normal size.
 const GROWN: i64 = 125;
@@ -72,8 +72,8 @@ pub(super) fn film(places: &Places, plan: &Plan, cast: &Cast, title: &str, is_fi
 }
 
 impl Film<'_> {
-    /// Adds a stationary element whose opacity is a function of time. The function is sampled whenever any element appears or
-    /// disappears.
+    /// Adds a stationary element whose opacity is a function of time. `opacity` is evaluated each time an element of the animation
+    /// appears or disappears.
     fn put_while(&mut self, layer: usize, svg: String, place: Point, opacity: impl Fn(i64) -> i64) {
         let edges = self.plan.sentences.iter().map(|sentence| sentence.from);
         let mut times: Vec<i64> = self.turns.iter().copied().chain(edges).collect();
@@ -292,7 +292,7 @@ impl Film<'_> {
         };
         let mut keys = vec![Key { at: at - 1, place: self.places.point(from), size: 100, opacity: 0 }];
         for part in 0..=PARTS {
-            // A lost item reaches the end of the link after two thirds of the flight time and then falls.
+            // A lost message travels along the link for two thirds of the flight time and then drops downward.
             let done = if is_lost { (part * 3 / 2).min(PARTS) } else { part };
             let is_inside = part > 0 && part < PARTS;
             let falls = is_lost && part * 3 > PARTS * 2;
@@ -301,7 +301,7 @@ impl Film<'_> {
             let opacity = if falls { (PARTS - part) * 300 / PARTS } else { 100 };
             keys.push(Key { at: at + FLIGHT * part / PARTS, place, size: if is_inside { grown } else { 100 }, opacity });
         }
-        // Keep the moving item visible while its stationary replacement fades in.
+        // Keep the moving element visible until the static element at its destination has faded in.
         keys.extend(keys.last().copied().map(|last| Key { at: at + FLIGHT + FADE, opacity: 0, ..last }));
         if let (false, Flying::Record(record) | Flying::Answer(record)) = (link.is_empty(), what) {
             let (look, key) = (self.hero(record), |at, opacity| Key { at, place: (0, 0), size: 100, opacity });
@@ -368,7 +368,7 @@ fn shown(is_shown: bool) -> i64 {
     if is_shown { 100 } else { 0 }
 }
 
-/// Returns the distance covered after `part` of [`PARTS`] intervals, in thousandths of the path, with cubic ease-in-out.
+/// Applies cubic ease-in-out to the time fraction `part` / [`PARTS`], and returns the distance traveled in thousandths of the path.
 fn eased(part: i64) -> i64 {
     let cube = |part: i64| 4_000 * part * part * part / (PARTS * PARTS * PARTS);
     if part * 2 < PARTS { cube(part) } else { 1_000 - cube(PARTS - part) }

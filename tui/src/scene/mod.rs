@@ -45,7 +45,7 @@ pub enum SceneForm {
     File,
     /// A web page, which displays the captions itself.
     Page,
-    /// One half of a web page that compares two runs.
+    /// One of two side-by-side animations on a web page that compares two runs.
     Half,
     /// A web page on a narrow screen.
     Phone,
@@ -70,7 +70,8 @@ pub struct Focus {
     /// The records, in the order in which they are sent.
     records: Vec<Digest>,
     followed: usize,
-    /// The consumers of the records. Storing the consumers here ensures that both runs in a comparison show the same boxes.
+    /// The consumers of the records. The consumers are stored in `Focus` so that the animations of two compared runs show the same
+    /// consumers.
     readers: Vec<ProcessId>,
     /// The names of all topics that are written to during the run.
     pub topics: Vec<String>,
@@ -89,7 +90,7 @@ pub struct SceneSentence {
     pub until: i64,
     /// The simulated time of the step.
     pub at: Instant,
-    /// The label on the progress bar for a fault, a recovery or an election. The label is empty for other steps.
+    /// The label on the progress bar for a fault, a recovery or an election. All other animation steps have an empty label.
     pub word: &'static str,
     /// A text description of the brokers at the end of the step.
     pub state: String,

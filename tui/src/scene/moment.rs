@@ -61,7 +61,7 @@ impl Spot {
     }
 }
 
-/// An element that is visible for a period of time.
+/// A stationary element of the animation that is visible for a period of time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Seen {
     Record {
@@ -135,7 +135,7 @@ pub(super) enum Flying {
     Star,
 }
 
-/// A visual change. Each change has a delay in milliseconds, measured from the end of the pause at the start of the animation step
+/// A visual change. Each change has a delay in milliseconds, measured from the end of the animation step's initial pause
 /// ([`BREATH`]).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Act {

@@ -21,7 +21,7 @@ pub(super) struct Span {
     pub(super) seen: Seen,
     pub(super) from: i64,
     pub(super) until: i64,
-    /// Whether the record falls out of its log at the end of the interval.
+    /// Whether the record is animated as dropping out of its log when the interval ends.
     pub(super) falls: bool,
 }
 
@@ -59,7 +59,7 @@ pub(super) struct Plan {
     pub(super) flights: Vec<Flight>,
     pub(super) sentences: Vec<Sentence>,
     pub(super) length: i64,
-    /// For each [`Subject`], the index of the span that is visible at the end of the steps scheduled so far.
+    /// Maps each [`Subject`] to the index of the span that is visible after the most recently scheduled step.
     open: BTreeMap<Subject, usize>,
 }
 

@@ -58,7 +58,7 @@ pub(super) struct Survey {
     /// The consumers that report when they have processed a record.
     pub(super) workers: BTreeSet<ProcessId>,
     committed: BTreeMap<(GroupId, TopicPartition), Offset>,
-    /// Each partition paired with each consumer that polls it, ordered by the time of the first poll.
+    /// The (partition, consumer) pairs in which the consumer polls the partition, ordered by the time of the first poll.
     pub(super) polls: Vec<(TopicPartition, ProcessId)>,
     first_fault: Option<Instant>,
 }
@@ -176,8 +176,8 @@ impl Survey {
         })
     }
 
-    /// Returns `None` if the record at `offset` is not part of a transaction. Otherwise, the inner value says whether the
-    /// transaction commits, and is `None` if the transaction never ends.
+    /// Returns `None` if the record at `offset` is not part of a transaction. For a transactional record, returns
+    /// `Some(Some(true))` if the transaction commits, `Some(Some(false))` if it aborts and `Some(None)` if it never ends.
     pub(super) fn transaction(&self, life: &Life, offset: Offset) -> Option<Option<bool>> {
         self.transaction_at(life, offset).map(|transaction| transaction.end.map(|(_, is_committed)| is_committed))
     }
@@ -199,7 +199,7 @@ impl Survey {
         life.handled.iter().map(|(by, _)| *by).filter(is_fellow).collect()
     }
 
-    /// Returns whether a consumer read a record and its group then committed a later offset without processing the record.
+    /// Returns whether a record was skipped: a consumer read it, but the group committed a later offset without processing it.
     pub(super) fn is_skipped(&self, life: &Life, reader: ProcessId) -> bool {
         let committed = self.groups.get(&reader).and_then(|group| self.committed.get(&(group.clone(), life.id.0)));
         let is_passed = committed.is_some_and(|committed| life.stored.iter().all(|(_, offset, _)| offset < committed));

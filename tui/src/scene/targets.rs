@@ -31,7 +31,7 @@ pub enum TargetKind {
         way: Vec<Point>,
         middle: Point,
     },
-    /// A record. `record` is its 0-based index in the animation, and `is_first` marks the one occurrence of the record that can
+    /// A record. `record` is its 0-based index in the animation, and `is_first` is true for the only copy of the record that can
     /// receive keyboard focus.
     Record {
         record: usize,
@@ -40,7 +40,7 @@ pub enum TargetKind {
     },
 }
 
-/// Returns the clickable areas. Later areas are stacked on top of earlier areas.
+/// Returns the clickable areas. If areas overlap, the area that is later in the list is on top.
 pub(super) fn targets(places: &Places, plan: &Plan, cast: &Cast) -> Vec<SceneTarget> {
     let mut targets = Vec::new();
     for link in links(cast) {
@@ -78,7 +78,7 @@ pub(super) fn targets(places: &Places, plan: &Plan, cast: &Cast) -> Vec<SceneTar
     targets
 }
 
-/// Returns every link that carries traffic when one of its ends is the leader.
+/// Returns every network link that would carry traffic if the broker at one end were the leader.
 pub(super) fn links(cast: &Cast) -> Vec<Link> {
     let brokers = || cast.replicas.iter().copied().map(Node::Broker);
     let nodes = [Node::Shop].into_iter().chain((0..cast.readers.len()).map(Node::Reader)).chain(brokers());

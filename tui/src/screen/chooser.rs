@@ -20,9 +20,9 @@ const STORY_ROWS: i32 = 8;
 /// The minimum screen height at which the description is shown.
 const ROWS_FOR_STORY: i32 = 18;
 const LIST_ROWS_MIN: i32 = 6;
-/// The left margin of the names, in columns.
+/// The left margin of the scenario names, in columns.
 const MARGIN: i32 = 3;
-/// The minimum width of the names, in columns.
+/// The minimum width of the scenario names, in columns.
 const NAME: i32 = 18;
 
 #[derive(Clone, Copy)]

@@ -109,7 +109,7 @@ pub fn comparable(recording: &Recording, event: &Event) -> String {
 }
 
 impl Model {
-    /// Returns the index of the row before or after the cursor. The cursor may be between two rows.
+    /// Returns the index of the row before or after the cursor. The cursor may be at a step that has no row in the comparison.
     pub(super) fn next_row(&self, by: isize) -> Option<usize> {
         let is_between = self.compared_row().is_none();
         // If the cursor is between two rows, `compared` already refers to the previous row.

@@ -27,7 +27,7 @@ pub struct Fork {
     pub comparison: RunComparison,
     /// A short label for each run, such as `p1 acks=1` and `p1 acks=all`.
     pub names: [String; 2],
-    /// The state before the most recent change.
+    /// The state to restore if the user undoes the most recent change.
     undo: Undo,
 }
 
@@ -35,7 +35,7 @@ pub struct Fork {
 struct Undo {
     recording: Arc<Recording>,
     fork: Option<Arc<Fork>>,
-    /// The cursor position to restore, or `None` if the user has not viewed that run yet.
+    /// The cursor position to restore, or `None` if the user has not yet viewed the run that is being restored.
     cursor: Option<Step>,
 }
 
@@ -89,8 +89,8 @@ impl Model {
         self
     }
 
-    /// Sets the fork and moves to the first visible difference. If no difference is visible, the cursor stays at the step where the
-    /// runs diverge.
+    /// Starts a comparison with `original` and moves the cursor to the first visible difference. If no difference is visible, the
+    /// cursor stays at the step where the runs diverge.
     fn compare(&mut self, original: Arc<Recording>, undo: Undo) {
         let difference = first_difference(after_start(original.events()), after_start(self.recording.events()));
         let difference = difference.map_or(self.recording.last(), |difference| difference.step);
@@ -173,8 +173,8 @@ fn after_start(events: &[Event]) -> &[Event] {
     events.get(1..).unwrap_or(&[])
 }
 
-/// Returns labels that distinguish two runs. The labels list each run's values for the changed settings, plus the faults and
-/// choices that only the second run has.
+/// Returns labels that distinguish two runs. Each label lists that run's values for the changed settings. The second label also
+/// lists the added faults and pinned random choices.
 fn names(original: &Recording, forked: &Recording) -> [String; 2] {
     let as_it_was = || "original".to_owned();
     let (Some(original), Some(forked)) = (&original.scenario, &forked.scenario) else { return [as_it_was(), String::new()] };

@@ -73,8 +73,8 @@ impl Model {
     }
 
     pub(super) fn next_moment(&mut self) {
-        // Showing both runs would reveal the answers. Changing a setting changes the answers, so the guide continues with the
-        // modified run only.
+        // Showing both runs would reveal the answers to the guide's questions. Those answers depend on the settings, so the guide
+        // continues with only the modified run.
         if !self.keep_settings() {
             self.notice = Some("the guide does not cover the faults that you added; press u to undo them".to_owned());
             return;
@@ -127,7 +127,7 @@ impl Model {
     }
 
     fn show_moment(&mut self, index: usize) {
-        // Stop following a record, because its history would replace the guide pane.
+        // Leave record-following mode, because the record's history would be shown instead of the guide pane.
         (self.is_playing, self.followed) = (false, None);
         self.guide.index = Some(index);
         self.hide_the_future();
@@ -144,8 +144,8 @@ impl Model {
         moments.find(|(index, moment)| moment.question.is_some() && !self.guide.results.contains_key(index)).map(|(index, _)| index)
     }
 
-    /// Truncates the model's recording at the first open question. If no question is open or the user is not following the guide,
-    /// the full recording is restored.
+    /// Truncates the model's recording at the guide's first unanswered question. If no question is open or the user is not
+    /// following the guide, the full recording is restored.
     fn hide_the_future(&mut self) {
         let open = self.guide.index.and_then(|_| self.first_open());
         let horizon = open.and_then(|index| self.recording.guide.moments.get(index)).map(|moment| moment.step);
@@ -240,7 +240,7 @@ impl Model {
         }
     }
 
-    /// Moves the selection to another choice.
+    /// Selects the next or previous choice of a multiple-choice question.
     fn select_choice(&mut self, by: isize) {
         let count = self.open_question().map_or(0, |question| question.choices.len());
         self.guide.selected = self.guide.selected.saturating_add_signed(by).min(count.saturating_sub(1));

@@ -36,7 +36,7 @@ pub struct Binding {
     /// The display name of the keys.
     pub name: &'static str,
     pub action: fn() -> ScreenMessage,
-    /// The description in the help. An empty string means that the previous binding's description covers this key too.
+    /// The description in the help. The string is empty if this key shares the description of the previous binding.
     pub help: &'static str,
     /// The label in an overlay's footer, or an empty string if the footer omits this key. The main footer depends on the current
     /// state (see [`offers`](super::offers)).

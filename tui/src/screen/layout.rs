@@ -48,8 +48,8 @@ pub struct Areas {
 pub struct BodyRows {
     /// The number of rows that the view needs to show everything.
     pub rows: u16,
-    /// The minimum number of rows that the view needs to show all important information. The explanation pane shrinks to provide
-    /// these rows, down to [`STORY_ROWS_KEPT`].
+    /// The minimum number of rows that the view needs to show all important information. To make room for the view, the explanation
+    /// pane can shrink to [`STORY_ROWS_KEPT`] rows.
     pub minimum: u16,
 }
 

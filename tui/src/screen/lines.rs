@@ -25,7 +25,7 @@ impl StoryLine<'_> {
 }
 
 impl Recording {
-    /// Returns the index of the last part that starts at or before `step`, or 0 if all parts start later.
+    /// Returns the index of the last [`Part`] that starts at or before `step`, or 0 if there is none.
     fn part_at(&self, step: Step) -> usize {
         self.parts.partition_point(|part| first(part) <= step).saturating_sub(1)
     }

@@ -52,7 +52,7 @@ pub struct Model {
     pub span: u32,
     /// The event kind that the `[` and `]` keys jump to when no search is active.
     pub kind: Kind,
-    /// The search text. The `[` and `]` keys jump between its matches.
+    /// The search text. The `[` and `]` keys jump between the search matches.
     pub searched: Option<String>,
     pub zoom: Zoom,
     /// Whether the Cluster view shows epochs, metadata images and latencies.
@@ -61,9 +61,9 @@ pub struct Model {
     pub with_routine: bool,
     /// The user's scroll position in the log, or `None` if the visible offsets follow the cursor.
     pub hand: Option<ManualWindow>,
-    /// The record that the user is following. The arrow keys step through its history.
+    /// The record that the user is following. The arrow keys step through the followed record's history.
     pub followed: Option<FollowedRecord>,
-    /// The user's changes and the original run.
+    /// The user's what-if changes, together with the recording of the original run.
     pub fork: Option<Arc<Fork>>,
     /// The original run, positioned at the same time as the modified run.
     pub other: Option<Box<Model>>,
@@ -93,7 +93,7 @@ pub struct Model {
     pub(super) opening: Step,
 }
 
-/// A range of offsets that the user has scrolled to. The range does not move with the cursor.
+/// A range of offsets that the user has scrolled to. The range stays in place when the cursor moves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ManualWindow {
     /// The offset that was visible before scrolling, or `None` if the range stays relative to the log end offset.
@@ -112,7 +112,7 @@ pub enum Focus {
 /// The size at which records are drawn.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Zoom {
-    /// Shows keys if all records fit, and uses two columns per record otherwise.
+    /// Shows record keys if all records fit, and uses two columns per record otherwise.
     #[default]
     Fitting,
     /// Always shows keys.
@@ -182,13 +182,13 @@ pub enum ScreenOverlay {
     Kinds(usize),
     /// The what-if menu of settings and faults.
     WhatIf(Menu),
-    /// The prompt for a setting to try.
+    /// The prompt in which the user enters a setting for a what-if run.
     Setting(SettingPrompt),
-    /// The prompt for a step or a time, with its input.
+    /// The prompt for the step or time to jump to, with the text typed so far.
     GoTo(String),
     /// The search prompt.
     Search(String),
-    /// An open question in the guide.
+    /// A guide question that is waiting for the user's answer.
     Question,
     /// The answer to a question in the guide.
     Answer,
@@ -282,8 +282,8 @@ impl Model {
         }
     }
 
-    /// Advances the UI's opening position to the first appended record if the logs would otherwise be empty. The
-    /// first frame then shows some activity.
+    /// Advances the UI's opening position to the first appended record if the logs would otherwise be empty. This prevents the
+    /// first frame from showing only empty logs.
     pub fn open_at_first_record(&mut self) {
         let is_record = |event: &&Event| matches!(event.fact, Fact::Log(LogFact::RecordsAppended { .. })) && event.is_beat();
         let events = self.recording.events();
@@ -300,8 +300,8 @@ impl Model {
         self.recording.last()
     }
 
-    /// Returns whether the cursor is at the start of the run or at the position where the UI opened. The run's introduction is
-    /// shown at both positions.
+    /// Returns whether the cursor is at the start of the run or at the position where the UI opened. The UI shows the run's
+    /// introduction in either case.
     #[must_use]
     pub fn is_at_beginning(&self) -> bool {
         self.cursor == Step(0) || self.cursor == self.opening

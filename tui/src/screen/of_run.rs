@@ -72,9 +72,9 @@ impl Recording {
     }
 }
 
-/// Finds the first violation that a setting can fix, and returns the settings that would have prevented it. The scenario's own
-/// passing `[[rules]]` alternatives come first. The other suggestions are derived from the cause of the loss and have not been
-/// tested.
+/// Finds the first violation that a setting can fix, and returns the settings that would have prevented it. The list starts with
+/// the scenario's `[[rules]]` alternatives that pass. The other suggestions are derived from the cause of the loss and have not
+/// been tested.
 fn remedies(scenario: &Scenario, trace: &Trace, checks: &[CheckResult]) -> Remedies {
     let violated = || checks.iter().filter(|check| check.status == Status::Violated);
     if violated().next().is_none() {

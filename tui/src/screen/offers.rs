@@ -7,7 +7,7 @@ use super::keys::{self, BINDINGS, Binding, KeyContext};
 /// A keyboard shortcut, or a pair of opposite shortcuts, with a label.
 #[derive(Clone, Debug)]
 pub struct Offer {
-    /// The key bindings. In a pair, the backward key comes first.
+    /// The key bindings. In a pair such as `←→`, the key that moves backward comes first.
     pub bindings: Vec<&'static Binding>,
     /// The keys as the footer displays them, such as `←→`.
     pub keys: &'static str,
@@ -61,7 +61,8 @@ pub fn offers(model: &Model) -> Vec<Offer> {
 }
 
 impl Offer {
-    /// Creates a footer entry for an overlay. All entries of an overlay have the same rank, so the last entries are dropped first.
+    /// Creates a footer entry for an overlay. All of an overlay's entries have the same rank, so a narrow footer drops them
+    /// starting from the end.
     pub(super) fn of_window(bindings: Vec<&'static Binding>, keys: &'static str, word: &'static str) -> Self {
         Self { bindings, keys, word, rank: 0 }
     }

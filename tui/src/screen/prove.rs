@@ -1,5 +1,5 @@
 //! Long-running analyses of a failing run: shrinking the run, and finding when its failure became inevitable. The model requests
-//! these analyses through an effect, because only the terminal can show progress and read keys while they run.
+//! each analysis as a side effect, because only the terminal front end can show progress and read key presses during the analysis.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -99,8 +99,8 @@ impl Model {
         self.larger.is_some()
     }
 
-    /// Measures how often the run still fails with different random choices, starting from several points in time. Returns a
-    /// message that says when the failure became inevitable.
+    /// Reruns the scenario from several points in time with different random choices, and measures how often it still fails.
+    /// Returns a message that says when the failure became inevitable.
     pub fn find_doom(&mut self, progress: Progress<'_>) -> String {
         let (Some(scenario), Some(check)) = (self.recording.scenario.clone(), self.failing().map(|finding| finding.name.clone()))
         else {
@@ -139,7 +139,7 @@ mod tests {
     }
 
     /// A scenario in which the leader fails before any follower has replicated the records written with acks=1. The scenario also
-    /// contains many irrelevant details.
+    /// contains many irrelevant details for shrinking to remove.
     const LOSS: &str = r#"
         name = "loss"
         duration = "6s"

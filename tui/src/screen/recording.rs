@@ -153,7 +153,8 @@ impl Recording {
         let names = trace.names();
         let course = Course::of(&trace.events);
         let mut beats = find::beats(&trace.events);
-        // A step that violates a check is always a key event. All other problems occur at steps that are already key events.
+        // A step that violates a check is always a key event. The steps of other problems, such as lost records, are already key
+        // events.
         beats.extend(findings.iter().filter(|finding| finding.is_violation()).filter_map(|finding| finding.step));
         beats.sort_unstable();
         beats.dedup();

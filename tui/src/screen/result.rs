@@ -24,7 +24,7 @@ pub struct Judgement {
 }
 
 impl Judgement {
-    /// Extracts the results from an outcome. The outcome does not need to have a trace.
+    /// Extracts the check results and the client summary from a run's outcome. The outcome does not need to have a trace.
     #[must_use]
     pub fn of(outcome: Outcome) -> Self {
         Self { checks: outcome.checks, account: outcome.account, stored_again: outcome.stored_again }

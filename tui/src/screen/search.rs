@@ -55,7 +55,8 @@ fn sent(event: &Event) -> Option<&SentRecord> {
     }
 }
 
-/// Returns whether a record's value contains the text. The key is already part of the event text.
+/// Returns whether a record's value contains the text. The record key is not searched here, because it is already part of the event
+/// text.
 fn has_value(record: &SentRecord, text: &str) -> bool {
     record.value.as_ref().is_some_and(|value| String::from_utf8_lossy(value).to_lowercase().contains(text))
 }

@@ -18,7 +18,7 @@ impl Model {
             match line {
                 Some(StoryLine::Beat(beat)) if beat > step => break Some(beat),
                 Some(StoryLine::Beat(_)) => {}
-                // If the last line of the run is collapsed, stepping must still reach the end of the run.
+                // The cursor must be able to reach the end of the run even if the final events are collapsed into one line.
                 Some(StoryLine::Folded(part)) => folded = Some(part.last),
                 None => break self.recording.beats.last().copied().max(folded).filter(|last| *last > step),
             }
@@ -31,7 +31,7 @@ impl Model {
     #[must_use]
     pub fn step_before(&self, step: Step) -> Option<Step> {
         let mut line = self.line_at(step);
-        // Inside a collapsed line, the previous step may be on the same line as the cursor.
+        // If the cursor is past the key event of its current line, that key event is the previous stop.
         if let Some(StoryLine::Beat(beat)) = line
             && beat < step
         {

@@ -111,8 +111,8 @@ fn diverged() -> Model {
     at(|event| matches!(&event.fact, Fact::Log(LogFact::LogRecovered { recovery }) if recovery.partition == ORDERS))
 }
 
-/// Returns a sample of terminal sizes that covers every remainder of a few small divisors. Testing every size is unnecessary,
-/// because the layout changes only at certain widths and heights.
+/// Returns a sample of terminal sizes whose widths and heights cover every remainder modulo a few small numbers. Testing every size
+/// is unnecessary, because the layout changes only at certain widths and heights.
 pub(crate) fn sizes() -> impl Iterator<Item = (u16, u16)> {
     (0..=210).flat_map(|width| (0..=62).map(move |height| (width, height))).step_by(13)
 }
@@ -130,7 +130,7 @@ fn no_size_panics_and_a_small_one_gets_a_notice() {
         models.push(model);
     }
     for (width, height) in sizes() {
-        // Test two of the models at each size, rotating through the list.
+        // Test only two models at each terminal size, and vary the pair from one size to the next.
         let turn = usize::from(width) * 63 + usize::from(height);
         for model in [&models[turn % models.len()], &models[(turn / 2 + 3) % models.len()]] {
             let frame = frame(model, Rect::new(0, 0, width, height));
@@ -204,7 +204,7 @@ fn any_key() -> impl Strategy<Value = PressedKey> {
     ]
 }
 
-/// Generates a key press and the terminal size after that key press.
+/// Generates a random key press and a random terminal size for the next frame.
 fn any_input() -> impl Strategy<Value = (PressedKey, u16, u16)> {
     (any_key(), 1_u16..=210, 1_u16..=62)
 }

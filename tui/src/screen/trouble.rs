@@ -11,7 +11,7 @@ use tribunal::trace::fold;
 use super::recording::CheckFinding;
 
 /// Two errors from the same client count as separate problems only if they are at least this far apart. The client must also have
-/// had a successful call between the errors. Without this rule, one network partition could produce thousands of problems.
+/// had a successful call between the errors. Otherwise, one network partition could be reported as thousands of separate problems.
 const SERIES: Duration = Duration(1_000_000);
 
 /// Returns the steps of all problems, in order.
@@ -55,8 +55,8 @@ pub fn troubles(events: &[Event], findings: &[CheckFinding]) -> Vec<Step> {
     steps
 }
 
-/// The acknowledged offsets, which are used to detect a new leader whose log lacks acknowledged records. The check results are not
-/// sufficient for this purpose, because they report only the first loss in a run.
+/// The acknowledged offsets, which are used to detect a new leader whose log lacks acknowledged records. The check results cannot
+/// be used instead, because they report only the first data loss in a run.
 #[derive(Default)]
 struct AcknowledgedOffsets(BTreeMap<TopicPartition, Vec<Offset>>);
 

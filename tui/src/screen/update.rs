@@ -188,7 +188,7 @@ fn scroll(model: &mut Model, by: i64) {
     let (around, moved) = model.hand.map_or_else(|| (model.around(), 0), |hand| (hand.around, hand.by));
     let Some(shown) = model.shown() else { return };
     let most = i64::try_from(model.partition_view(shown).end().0).unwrap_or(i64::MAX);
-    // A range that tracks the end of the log can only be scrolled backward.
+    // If the view is following the end of the log, the user can only scroll backward.
     let by = moved.saturating_add(by).clamp(-most, if around.is_some() { most } else { 0 });
     model.hand = (around.is_some() || by != 0).then_some(ManualWindow { around, by });
 }
@@ -209,7 +209,7 @@ fn passed(model: &mut Model, span: Duration) {
     let due = model.waited.0 / beat.0;
     model.waited = Duration(model.waited.0 % beat.0);
     let mut step = model.cursor();
-    // After a slow frame, several steps may be due. Only the last step is drawn.
+    // If a frame was slow to draw, playback may need to advance several steps to catch up. The intermediate steps are not drawn.
     for _ in 0..due {
         match model.step_after(step) {
             Some(next) => step = next,
@@ -242,7 +242,7 @@ pub fn speed_words(speed: i8) -> String {
 pub(crate) fn try_change(model: &mut Model) {
     model.is_playing = false;
     if model.is_future_hidden() {
-        // Comparing with a second run would reveal most of the events that are hidden until the guide's question is answered.
+        // Later events are hidden until the user answers the guide's question, and a second run would reveal most of them.
         model.notice = Some("answer the guide's question first, or press Esc to skip it".to_owned());
         return;
     }

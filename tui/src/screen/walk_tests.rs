@@ -131,7 +131,7 @@ fn a_fault_can_be_tried_and_both_futures_are_shown() {
     let menu = model.what_if().expect("something can fail here");
     let target = menu.targets.iter().position(|(name, _)| name == "b3").expect("the leader can crash");
     update(&mut model, ScreenMessage::TryFault);
-    // The first Tab moves from the settings to the faults.
+    // The first press of Tab moves the menu selection from the settings to the faults.
     (0..=target).for_each(|_| update(&mut model, ScreenMessage::NextPane));
     update(&mut model, ScreenMessage::Accept);
     assert_eq!(model.shows, ViewKind::Futures, "{:?}", model.notice);
@@ -153,7 +153,7 @@ fn a_saved_fork_is_the_same_run() {
     {
         assert!(entries.iter().any(|entry| entry.contains(words)), "{words}: {entries:?}");
     }
-    // The second target is the request that carries the record, and its first fault drops the request.
+    // The menu's second fault target is the Produce request, and the first fault offered for it drops the request.
     assert!(entries.iter().any(|entry| entry.contains("Produce request") && entry.ends_with("is lost")), "{entries:?}");
     press(
         &mut model,

@@ -27,7 +27,7 @@ pub(super) fn block(language: &str, text: &str, frame: Option<&FrameLink>) -> St
     if !matches!(language, "rust" | "toml") || lines.len() <= WHOLE {
         return format!("<pre><code{class}>{}</code></pre>\n", escaped(text));
     }
-    // The visible part should not end with a blank line.
+    // The visible part of a collapsed code block should not end with a blank line.
     let seen = (1..=SEEN).rev().find(|count| lines.get(count - 1).is_some_and(|line| !line.trim().is_empty())).unwrap_or(SEEN);
     let (seen, rest) = lines.split_at(seen);
     let mut folded = format!("<pre class=\"folded\"><code{class}>{}</code></pre>\n", escaped(&seen.concat()));

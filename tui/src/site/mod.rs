@@ -123,8 +123,8 @@ fn title_of(name: &str) -> &'static str {
     contents().find_map(title).unwrap_or("Tribunal")
 }
 
-/// Renders the table of contents. On a wide screen, the table appears next to the text. On a narrow screen, the table of contents
-/// appears below the text, with a link at the top of the page.
+/// Renders the table of contents. On a wide screen, the table of contents appears next to the text. On a narrow screen, the table
+/// of contents appears below the text, with a link at the top of the page.
 fn table_of_contents(current: &str, root: &str) -> String {
     let mut list = String::from("<nav id=\"chapters\" aria-label=\"Chapters\">\n<ul>\n");
     for entry in contents() {
@@ -156,9 +156,9 @@ fn neighbours(name: &str, root: &str) -> String {
 fn events<'a>(markdown: &'a str, page: Option<&str>) -> Vec<Event<'a>> {
     let parser = TextMergeStream::new(Parser::new_ext(markdown, Options::ENABLE_TABLES));
     let mut events = Vec::new();
-    // The index of the open heading in `events`, and the heading's text.
+    // The heading that is being parsed: its index in `events` and its text.
     let mut heading: Option<(usize, String)> = None;
-    // The language and text of the open code block.
+    // The language and text of the code block that is being parsed.
     let mut code: Option<(String, String)> = None;
     let mut guess = Guess::None;
     // The link for the frame that the next code block shows.
@@ -250,13 +250,13 @@ const FRAME: &str = "<!-- shows watch ";
 /// The heading of a section that asks the reader for a prediction.
 const PREDICT: &str = "Predict first";
 
-/// The position of the parser relative to a prediction question.
+/// Tracks whether the renderer has reached a chapter's "Predict first" question or its answer.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Guess {
     None,
     /// The question has been asked, and the next section contains the answer.
     Asked,
-    /// The answer is inside a collapsed element.
+    /// The renderer is inside the collapsed HTML element that hides the answer.
     Folded,
 }
 
@@ -271,7 +271,7 @@ fn link_to_run(text: &str) -> Option<FrameLink> {
     let mut link = FrameLink { story, options: Vec::new() };
     while let Some(word) = words.next() {
         let name = word.strip_prefix("--")?;
-        // The other options affect only the printed output.
+        // Copy only these options to the link, because all other options affect only the printed output.
         if ["seed", "set", "fault", "at", "view", "partition", "follow"].contains(&name) {
             link = link.with(name, words.next()?);
         }

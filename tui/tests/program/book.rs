@@ -242,7 +242,7 @@ fn every_file_and_function_named_is_there() {
 #[test]
 fn a_chapter_is_short() {
     for (page, text) in pages() {
-        // Generated blocks do not count. Each block also has a comment and two fences, and some have an introductory line.
+        // Generated blocks do not count. Also exclude each block's `shows` comment, its two fence lines and any introductory line.
         let prose = filled(&text, |_, _| String::new());
         let lines = prose.lines().filter(|line| *line != quotes::CUT).count() - 3 * shows(&text).len();
         let is_for_looking_up = ["glossary.md", "scenario-format.md"].contains(&page.as_str());
@@ -436,7 +436,7 @@ fn filled(page: &str, mut make: impl FnMut(&str, &str) -> String) -> String {
         let (name, block) = after.split_once(" -->\n").expect("a comment ends");
         let (fence, text) = block.split_once('\n').expect("a fenced block is below the comment");
         assert!(fence.starts_with("```"), "a fenced block is below `{name}`");
-        // An empty block ends on the next line.
+        // In an empty code block, the closing fence directly follows the opening fence.
         let end = if text.starts_with("```") { 0 } else { text.find("\n```").expect("a fenced block ends") + 1 };
         let (text, after) = text.split_at(end);
         filled += &format!("{before}<!-- shows {name} -->\n{fence}\n{}", make(name, text));

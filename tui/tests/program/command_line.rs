@@ -520,7 +520,7 @@ fn results_of_several_machines_are_joined() {
     let folder = scratch("merge");
     let path = |name: &str| folder.join(name).to_string_lossy().into_owned();
     let (first, second) = (path("0.jsonl"), path("1.jsonl"));
-    // `explore` would continue the files of an earlier test run.
+    // Delete any result files from an earlier test run, or `explore` would resume from them.
     for file in [&first, &second] {
         let _ = std::fs::remove_file(file);
     }

@@ -71,7 +71,7 @@ fn solutions_pass_with_other_seeds() {
 #[test]
 fn a_salt_gives_other_numbers_and_a_neighbour_s_answer_does_not_pass() {
     let of = |salt| Exercise::all_for(salt).into_iter().filter(|exercise| !exercise.numbers.is_empty());
-    // These three salts select the first, second and third row of each exercise's numbers.
+    // These three salts select the first, second and third set of numeric parameters for each exercise.
     let (common, bob, carol): (Vec<_>, Vec<_>, Vec<_>) =
         (of(None).collect(), of(Some("bob")).collect(), of(Some("carol")).collect());
     assert!(common.len() >= 3, "some exercises have numbers");

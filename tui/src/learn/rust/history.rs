@@ -12,7 +12,7 @@ use tribunal::trace::Trace;
 pub(super) struct History {
     /// The partition's name.
     pub(super) of: String,
-    /// Each event's step, its encoded tokens, and the offset that forms its last token.
+    /// For each event: its step, its encoded tokens and its offset, which is the last token in the encoding.
     events: Vec<(Step, String, Offset)>,
 }
 

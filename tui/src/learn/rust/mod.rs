@@ -1,8 +1,9 @@
 //! The Rust exercises, in which a student implements either one of Kafka's functions or a property that every run must satisfy.
 //!
-//! A **function** is first compared with the built-in function on small inputs. The student's function then replaces the built-in
-//! function in a simulated cluster, where the checks evaluate its effect. A **property** is evaluated on the histories of runs. The
-//! property must accept runs of a correct cluster and detect the violation in each run that reproduces an old Kafka bug.
+//! In a **function** exercise, the grader first compares the student's function with the built-in function on small inputs. The
+//! student's function then replaces the built-in function in a simulated cluster, where the checks evaluate its effect. In a
+//! **property** exercise, the grader evaluates the student's property against the event histories of several runs. The property
+//! must accept runs of a correct cluster and detect the violation in each run that reproduces an old Kafka bug.
 //!
 //! | file | content |
 //! |---|---|

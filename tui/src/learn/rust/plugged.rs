@@ -46,7 +46,8 @@ pub(super) fn functions(name: &str) -> Functions {
     functions
 }
 
-/// Calls `run` and forwards all calls of the student's function to `process`. If the process fails, its failure is returned too.
+/// Calls `run` and forwards all calls of the student's function to `process`. Returns the result of `run`, together with the error
+/// if the process failed.
 pub(super) fn with<T>(process: AnswerProcess, run: impl FnOnce() -> T) -> (T, Option<ProcessFailure>) {
     ANSWER.set(Some(Plugged { process, failure: None }));
     let result = run();

@@ -56,7 +56,7 @@ impl Function {
             before.iter().rev().take_while(is_head).filter_map(|line| line.trim_start().strip_prefix("///")).collect();
         doc.reverse();
         let signature = signature.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" ");
-        // Drop the visibility that the function has in the library.
+        // Remove the function's visibility modifier, such as `pub`.
         let (_, signature) = signature.split_once("fn ")?;
         Some(Self {
             doc: doc.into_iter().map(|line| line.strip_prefix(' ').unwrap_or(line).to_owned()).collect(),

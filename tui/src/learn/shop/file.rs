@@ -67,7 +67,7 @@ fn compose(day: &str, file: &str, text: &str, is_whole: bool) -> Result<String, 
         let mut chosen = Vec::new();
         for given in entries(&scenario, list) {
             match named(&own, list, key, given.get(key)) {
-                // The student controls the entire topic definition.
+                // Use the student's topic definition unchanged.
                 Some(entry) if list == "topics" => chosen.push(Value::Table(entry.clone())),
                 Some(entry) => chosen.push(Value::Table(client(given, entry))),
                 None if is_whole => {

@@ -29,7 +29,8 @@ const BECOMES: &str = " => ";
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct ShopPiece {
-    /// The section that is appended to the shop file when the exercise starts. For the first exercise, this is the whole file.
+    /// The section that is appended to the shop file when the exercise starts. The first exercise's section is the entire initial
+    /// file.
     pub adds: String,
     /// The sections that this exercise and all earlier exercises add, in order.
     #[serde(skip)]

@@ -10,8 +10,8 @@ use tribunal::trace::Trace;
 /// The maximum time from placing a customer order to packing it. An order that exceeds this limit counts as late.
 const LATE: Duration = Duration::from_secs(3);
 
-/// The name of the producer that sends the customer orders. The following constants name the consumers, and `packer` is a prefix
-/// for several consumers.
+/// The name of the producer that sends the customer orders. The following constants are consumer names, except for `packer`, which
+/// is a name prefix that several consumers share.
 const TILL: &str = "till";
 const CLERK: &str = "clerk";
 const PACKER: &str = "packer";

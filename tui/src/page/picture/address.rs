@@ -9,7 +9,7 @@ use serde::Serialize;
 
 /// The prefix of every animation URL fragment.
 pub const PICTURE: &str = "picture";
-/// The maximum number of faults that the user can inject. More faults would not teach anything new.
+/// The maximum number of faults that the user can inject. A higher limit would have no educational value.
 const STRIKES_MAX: usize = 8;
 /// The durations of a crash (`DOWN`) and of a link failure (`CUT`).
 const DOWN: &str = "1200ms";
@@ -77,7 +77,7 @@ impl PictureChoice {
 }
 
 impl Strike {
-    /// Parses a fault. Only plain words are accepted, because the parts are inserted into a scenario.
+    /// Parses a fault. The process names and the time must be plain words, because they are inserted into the scenario's text.
     fn parse(text: &str, count: usize) -> Option<Self> {
         let (ends, at) = text.split_once('@')?;
         let ends: Vec<String> = ends.split(',').map(str::to_owned).collect();

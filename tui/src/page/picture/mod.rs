@@ -35,7 +35,7 @@ pub struct PictureRequest {
 #[derive(Clone, Debug, Serialize)]
 pub struct PictureReply {
     pub title: String,
-    /// The choices parsed from the URL.
+    /// The scenario, settings and faults that the URL selects.
     pub choice: PictureChoice,
     /// The names of the alternatives that the user can choose.
     pub rules: Vec<String>,
@@ -76,7 +76,7 @@ type Settings = Vec<(String, String)>;
 ///
 /// # Errors
 ///
-/// Returns an error if the URL refers to something that this version does not have, or if the run cannot be animated.
+/// Returns an error if the URL is not valid in this version of Tribunal, or if the run cannot be animated.
 pub fn answer(request: &PictureRequest) -> Result<PictureReply, PageError> {
     let choice = PictureChoice::parse(&request.address)?;
     let name = choice.story.as_deref().unwrap_or(BOBS_ORDER);

@@ -1,4 +1,4 @@
-//! Describes the selected partition or server in sentences. Differences from the committed metadata come first.
+//! Describes the selected partition or server in prose. Any state that differs from the committed metadata is described first.
 
 use ratatui_core::style::Style;
 use tribunal::ids::ProcessId;

@@ -34,7 +34,7 @@ use crate::screen::model::Focus;
 use crate::screen::{Model, theme};
 use servers::{ListedServer, Section};
 
-/// The maximum number of partition rows that the view asks the layout to reserve. The view uses more rows if there is room.
+/// The maximum number of partition rows that the view asks the layout to reserve. The view shows more partitions if there is room.
 const PARTITIONS: usize = 12;
 
 pub(super) struct ClusterView;
@@ -131,7 +131,7 @@ struct ClusterRows {
 
 impl ClusterRows {
     /// Divides `height` rows among the sections. `lines` is the number of rows in the process list, and `core` is the number of
-    /// rows above the clients. `detail` is the number of rows that the detail section requests.
+    /// those rows that precede the client section. `detail` is the number of rows that the detail section requests.
     fn choose(height: i32, lines: i32, core: i32, partitions: i32, detail: i32) -> Self {
         let least = 1 + partitions.clamp(1, if height < 12 { 1 } else { (height / 3).max(3) });
         let mut servers = core.min(height - least).max(3);

@@ -31,7 +31,7 @@ const BOX_MAX: i32 = 34;
 const ROLE: i32 = 11;
 /// The maximum number of failed links that are drawn.
 const CUTS: usize = 3;
-/// The maximum number of rows reserved for sentences.
+/// The maximum number of rows reserved for the text summary below the diagram.
 const WORDS: i32 = 4;
 
 /// Returns the number of rows that the overview can fill.
@@ -67,7 +67,8 @@ pub(super) fn draw(model: &Model, all: &[ListedServer], pane: &mut Pane<'_>) {
     }
 }
 
-/// Draws the controllers, brokers and clients, leaving `below` rows for sentences. Returns the first row for the sentences.
+/// Draws the controllers, brokers and clients, leaving `below` rows for the text summary. Returns the row at which the summary
+/// starts.
 fn machines(model: &Model, all: &[ListedServer], below: i32, pane: &mut Pane<'_>) -> i32 {
     chips(model, all, Section::Quorum, pane, 1);
     let brokers: Vec<BrokerId> = brokers(&model.view).collect();

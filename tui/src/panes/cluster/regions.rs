@@ -109,8 +109,8 @@ fn machine(model: &Model, all: &[ListedServer], process: ProcessId, has_room: bo
     end
 }
 
-/// Returns the most important status of a process. If the process is not running, its state takes priority. Its role for the
-/// selected partition comes next, followed by quorum leadership.
+/// Returns the most important status of a process. If the process is not running, its state takes priority. For a running process,
+/// its role for the selected partition takes priority over quorum leadership.
 fn doing(model: &Model, process: ProcessId) -> Option<(char, &'static str, Style)> {
     if let Some((sign, word)) = state(model.view.process(process)?) {
         return Some((sign, word, if sign == '·' { theme::faint() } else { theme::fault() }));
@@ -127,7 +127,8 @@ fn doing(model: &Model, process: ProcessId) -> Option<(char, &'static str, Style
 fn lines(model: &Model, regions: &[Region], pane: &mut Pane<'_>) {
     let is_cut = |one: &Region, other: &Region| {
         let is_cut = |from: &ProcessId, to: &ProcessId| model.view.is_cut(*from, *to) || model.view.is_cut(*to, *from);
-        // Prefer the servers as endpoints, because an external client may have connected after the link failed.
+        // Test the link between the regions' servers if possible, because an external client may have connected after the link
+        // failed.
         let ends = |region: &Region| -> Vec<ProcessId> {
             let servers = region.machines.iter().filter(|machine| !matches!(machine, ProcessId::Client(_))).count();
             region.machines.iter().copied().take(servers.max(1)).collect()

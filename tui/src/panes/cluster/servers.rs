@@ -118,7 +118,7 @@ fn heading(model: &Model, section: Section, pane: &mut Pane<'_>, y: i32) {
 /// Describes the active faults that a server's state does not show, such as `cut k1+b1 | k2+k3`, `loss …` or `disk …`.
 fn fault_words(model: &Model) -> String {
     let names = &model.recording.names;
-    // A trace stores each fault in a fixed notation that starts with the kind of the fault.
+    // In a trace, the text of each fault starts with the fault type, such as `cut` or `loss`.
     let faults = model.view.faults().iter().map(|fault| names.fault_in_short(*fault));
     let mut shown = faults.filter(|fault| ["cut", "loss", "delay", "duplicate", "disk"].iter().any(|kind| fault.starts_with(kind)));
     let Some(first) = shown.next() else { return String::new() };

@@ -51,7 +51,7 @@ fn the_overview_draws_who_leads_and_says_who_cannot_reach_whom() {
     }
     let shown = text(&model, (120, 40));
     assert!(shown.contains("cannot reach") && shown.contains("is the active controller"), "{shown}");
-    // Unlike the overview, the event list below it mentions epochs.
+    // Check only the overview, because the event list below it does mention epochs.
     let (overview, _) = shown.split_once("─ Events").expect("the event list is shown");
     assert!(["epoch 1", " e1", "image "].iter().all(|detail| !overview.contains(detail)), "{shown}");
     update(&mut model, ScreenMessage::SelectNext);

@@ -108,7 +108,7 @@ fn reach(model: &Model) -> Vec<Statement> {
     let mut shown: Vec<&(Vec<ProcessId>, Vec<ProcessId>)> = Vec::new();
     for group in &groups {
         let (of, from) = group;
-        // Skip the other side of a network partition, because its sentence would repeat the same information.
+        // Describe a network partition from only one side, because a sentence about the other side would be redundant.
         let is_shown = |(others, peers): &&&(Vec<ProcessId>, Vec<ProcessId>)| {
             of.iter().all(|process| peers.contains(process)) && from.iter().all(|process| others.contains(process))
         };

@@ -94,8 +94,8 @@ impl MemberRow {
     }
 }
 
-/// Returns the member rows. Consumers come first, sorted by their identifying letters. Members that have no consumer
-/// come last.
+/// Returns the member rows. Simulated consumers are listed first, sorted by the letters that label them. Group members without a
+/// simulated consumer are listed last.
 pub(super) fn rows(ctx: &GroupContext<'_>, view: &View) -> Vec<MemberRow> {
     let names = &ctx.model.recording.names;
     let mut left: Vec<&MemberView> = ctx.group.members.iter().collect();
@@ -191,7 +191,7 @@ fn shown_id(id: &str, member: Option<&MemberView>) -> String {
     instance.map_or_else(|| id.to_owned(), |instance| format!("{instance}: {id}"))
 }
 
-/// Returns the state of a member. Faults take priority over rebalance states.
+/// Returns the state of a member. If the member is affected by a fault, the fault is reported instead of its rebalance state.
 fn state(ctx: &GroupContext<'_>, view: &View, consumer: &ConsumerView, member: Option<&MemberView>) -> MemberState {
     let process = view.process(consumer.process).map(|known| known.state).unwrap_or_default();
     match process {

@@ -13,8 +13,9 @@
 //! ```
 //!
 //! Invariant: the current assignment and the ownership chart show the consumers' state, while the target assignment and the group
-//! epoch show the coordinator's state. `≠` marks differences between the two. Each chart column shows the worst state in its time
-//! interval. From worst to best, the states are two owners, no owner and one owner.
+//! epoch show the coordinator's state. `≠` marks differences between the two. Each column of the ownership chart covers a time
+//! interval and shows the worst ownership state in that interval. From worst to best, the states are two owners, no owner and one
+//! owner.
 
 mod doing;
 mod members;
@@ -34,8 +35,8 @@ use crate::screen::{Model, ViewKind, theme};
 const LETTERS: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 /// The number of fixed rows: two headings and two rows of column headers.
 const FRAME: usize = 4;
-/// The minimum height at which the group summary is always shown. Below this height, the summary is shown only if everything else
-/// fits.
+/// The minimum height at which the group summary is always shown. In a shorter pane, the summary is shown only if there is space
+/// left over.
 const SENTENCE_ROWS: i32 = 11;
 /// The number of zoom levels of the ownership chart.
 const SPANS: u32 = 5;
@@ -260,7 +261,7 @@ fn standing(model: &Model, group: &GroupView, room: i32) -> String {
         let since = model.now().since(group.since);
         words.push(if is_calm { format!("{state:?}") } else { format!("{state:?} for {}", short_time(since.0)) });
     }
-    // The coordinator can be omitted, because the summary sentence reports any problem with it.
+    // The status line can omit the coordinator, because the group summary reports any coordinator problem.
     let (least, state) = (words.join(" · "), words.last().cloned().unwrap_or_default());
     words.push(coordinator(model, group));
     let brief = words.join(" · ");

@@ -26,7 +26,7 @@ struct TimeScale {
 
 impl TimeScale {
     /// Chooses the visible time span. Zoom level 0 shows the whole run, and each further level shows a quarter of the previous
-    /// span. Three quarters of the span lie before the cursor.
+    /// span. The cursor is placed three quarters of the way across the visible time span.
     fn choose(ctx: &GroupContext<'_>, left: i32, right: i32) -> Self {
         let end = ctx.model.recording.end().0.max(1);
         let span = (end >> (2 * ctx.model.span)).max(LEAST_US).min(end);

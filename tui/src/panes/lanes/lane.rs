@@ -16,7 +16,8 @@ use crate::screen::theme;
 const MARK_COLUMN: i32 = 1;
 /// The column at which a replica's name and its status text start.
 const NAME_COLUMN: i32 = 3;
-/// The highest epoch for which a label is drawn. A label is two columns wide, so it holds only one digit.
+/// The highest epoch for which a label is drawn. An epoch label such as `e3` is two columns wide, so it has room for only one
+/// digit.
 const LABELLED_EPOCH_MAX: u32 = 9;
 
 /// The state of a record, ordered from best to worst.
@@ -247,8 +248,8 @@ fn cells(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaVi
 /// Returns whether a record in compact mode is drawn as an epoch label such as `e3`. `last_epoch` is the epoch of the preceding
 /// record.
 fn has_epoch_label(ctx: &LaneContext<'_>, replica: &ReplicaView, cell: &Cell<'_>, last_epoch: Option<LeaderEpoch>) -> bool {
-    // After compaction, the first remaining record may not be the first record of its epoch. Label the record anyway if its epoch
-    // is above 0.
+    // After compaction, the first remaining record may not be the first record of its epoch. That record still gets an epoch label
+    // unless its epoch is 0.
     let is_first = last_epoch.is_some() || cell.offset == replica.start || cell.epoch.0 > 0;
     // The label uses the column before the record, which is also where the high watermark and log start symbols are drawn.
     let has_room = cell.offset != replica.high_watermark && (cell.offset != replica.start || replica.start == ctx.scale.from);
@@ -452,8 +453,8 @@ fn annotations(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &Rep
         }
         return;
     }
-    // Put the label for a follower's own high watermark to the left of the symbol, or to the right if it does not fit there. If
-    // neither side has room, draw only the symbol.
+    // Put the label for a follower's own high watermark to the left of the symbol, or to the right if it does not fit there. If the
+    // label fits on neither side, draw only the symbol.
     let words = format!("own HW {high_watermark} ");
     if pane.is_blank(x - width(&words) - 1, x + 1, y) {
         pane.put_left_of(x, y, &words, theme::dim());

@@ -36,7 +36,7 @@ use crate::screen::{Model, theme};
 use rows::Risk;
 use scale::{Scale, ScaleInput};
 
-/// The minimum width of the names on the left, in columns.
+/// The minimum width of the row labels to the left of the logs, in columns.
 const LEFT: i32 = 16;
 /// The width of the `LEO` and `HW` values on the right, in columns.
 const RIGHT: i32 = 15;
@@ -109,7 +109,7 @@ struct LaneContext<'a> {
     /// The partition's state at the previous key event, which is used to show removed records.
     before: Option<&'a PartitionView>,
     scale: Scale,
-    /// The width of the names on the left, in columns.
+    /// The width of the row labels to the left of the logs, in columns.
     left: i32,
     risks: Vec<Risk>,
     /// The offsets that violated checks refer to.
@@ -121,7 +121,7 @@ struct LaneContext<'a> {
 }
 
 impl LaneContext<'_> {
-    /// Returns the role that a replica's record plays in a transaction.
+    /// Returns the transactional status of a record in a replica's log.
     fn transaction_role(&self, replica: &ReplicaView, cell: &Cell<'_>) -> Option<TransactionRole> {
         self.transactions.get(&replica.broker)?.role(cell)
     }
@@ -363,7 +363,7 @@ fn draw_partition(model: &Model, shown: &RecordedPartition, future: Option<&str>
     y += i32::try_from(plan.readers).unwrap_or(0);
     wall(&ctx, pane, (top, y.min(bottom)), plan.lane_rows);
     for (index, risk) in ctx.risks.iter().take(plan.risks).enumerate() {
-        // The last at-risk record in the list may use the remaining rows.
+        // The description of the last at-risk record may wrap onto a second row if there is room.
         let room = if index + 1 == ctx.risks.len().min(plan.risks) { (bottom - y).clamp(1, 2) } else { 1 };
         y += rows::risk(&ctx, pane, (y, room), risk);
     }

@@ -17,9 +17,10 @@ pub struct Scale {
     pub from: Offset,
     /// The end of the visible offset range (exclusive).
     pub end: Offset,
-    /// The number of columns per record, including the preceding boundary column. A pitch of 1 leaves no column for boundaries.
+    /// The number of columns per record, including the preceding boundary column. If `pitch` is 1, there is no room to draw
+    /// boundaries between records.
     pub pitch: i32,
-    /// The number of records that share a column. The value exceeds 1 only if the pitch is 1.
+    /// The number of records that share a column. Records share a column only if `pitch` is 1.
     pub per_column: u64,
     /// Whether the cells are wide enough to show record values next to the record keys.
     pub has_values: bool,
@@ -71,7 +72,7 @@ impl Scale {
         } else {
             // The visible range ends two offsets after the log end offset.
             let follows = Offset(input.end.0.saturating_add(2).saturating_sub(seen));
-            // One third of the visible range lies before the offset that must be visible.
+            // Position the requested offset one third of the way into the visible range.
             let from = input.around.map_or(follows, |offset| Offset(offset.0.saturating_sub(seen / 3)));
             Offset(from.0.saturating_add_signed(input.scroll)).min(follows).max(input.start)
         };

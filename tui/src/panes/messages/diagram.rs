@@ -19,12 +19,12 @@ use tribunal::trace::narration::label::{self, LabelContext};
 
 /// The minimum time between two rows for the gap to be shown as a separate pause row.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
-/// The number of events that are read per row. A row that exceeds this limit is split.
+/// The maximum number of events in one diagram row. A row with more events is split.
 const EVENTS_PER_ROW: usize = 16;
-/// The number of steps to look back from the window to find messages that stay in flight throughout it.
+/// The number of steps before the visible window that are searched for messages that are in flight during the whole window.
 const SEARCHED: usize = 256;
-/// The maximum number of columns for in-flight messages on one side of a process's vertical line. Any further messages share the
-/// last column.
+/// The maximum number of columns for in-flight messages on one side of a process's vertical line. If more messages are in flight,
+/// the extra messages share the last column.
 const SLOTS: usize = 4;
 
 /// The part of a run that a diagram shows.
@@ -41,8 +41,8 @@ pub struct DiagramWindow<'a> {
     pub rows: usize,
     /// The maximum number of lanes (the vertical lines that represent processes).
     pub lanes: usize,
-    /// The maximum number of process lanes that leaves enough room for labels. The diagram exceeds this number only if more
-    /// processes are involved.
+    /// The maximum number of process lanes that leaves enough room for labels. The diagram has more lanes only if the visible
+    /// events involve more processes.
     pub lanes_with_room: usize,
 }
 
@@ -62,7 +62,7 @@ pub enum ProcessLane {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiagramRow {
-    /// The first and last events of the row (inclusive). A pause row has the same steps as the next row.
+    /// The first and last events of the row (inclusive). A row that represents a time gap uses the steps of the next row.
     pub first: Step,
     pub last: Step,
     pub at: Instant,
@@ -200,14 +200,14 @@ impl<'a> DiagramWindow<'a> {
         self.cut(&groups, now)
     }
 
-    /// Returns the groups around `now` that fit in the window, counting the pause rows between them.
+    /// Returns the event groups around `now` that fit in the window, allowing one row for each time gap between groups.
     fn cut(self, groups: &[EventGroup<'a>], now: usize) -> Vec<EventGroup<'a>> {
         let at = |index: usize| groups.get(index).and_then(EventGroup::first).map_or(Instant::ZERO, |event| event.at);
-        // Counts the rows of a group, including the pause row before it.
+        // Counts the rows that an event group needs, including the row for any preceding time gap.
         let rows = |index: usize| 1 + usize::from(index > 0 && at(index).since(at(index - 1)) >= PAUSE_MIN);
         let (mut first, mut end, mut taken) = (now, now + 1, 1);
-        // Add earlier events until they fill their share of the rows, and then add later events. If rows remain, add more earlier
-        // events.
+        // Fill up to three fifths of the rows with events before the cursor, and the rest with events after it. If there are too
+        // few later events, use the spare rows for earlier events.
         for (most, is_past) in [(self.rows * 3 / 5, true), (self.rows, false), (self.rows, true)] {
             loop {
                 let (has_more, cost) = if is_past { (first > 0, rows(first)) } else { (end < groups.len(), rows(end)) };
@@ -230,7 +230,7 @@ impl<'a> DiagramWindow<'a> {
     fn choose_lanes(self, groups: &[EventGroup<'a>]) -> Vec<ProcessLane> {
         let now = groups.iter().position(|group| group.side == Ordering::Equal).unwrap_or(0);
         let mut nearest: Vec<usize> = (0..groups.len()).collect();
-        // Double the distance of rows after the cursor, because past events matter more.
+        // Treat rows after the cursor as twice as far away, because past events matter more.
         nearest.sort_by_key(|index| if *index > now { (index - now) * 2 } else { now - index });
         let mut taking_part: Vec<ProcessId> = Vec::new();
         for event in nearest.into_iter().filter_map(|index| groups.get(index)).flat_map(|group| &group.events) {
@@ -306,7 +306,7 @@ impl<'a> DiagramWindow<'a> {
         RowContent::Events(notes)
     }
 
-    /// Returns one note for a series of events of the same kind in one process.
+    /// Returns a single annotation that summarizes a series of events of the same kind in one process.
     fn note(self, events: &[&Event], lanes: &[ProcessLane]) -> Option<Note> {
         let last = events.last()?;
         let lane = index_of(lanes, last.process)?;

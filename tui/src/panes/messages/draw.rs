@@ -18,7 +18,7 @@ use crate::panes::put::{Pane, distinct, short_time, shortened, width};
 use crate::panes::targets::ClickTarget;
 use crate::screen::theme;
 
-/// The column of the first process's vertical line. Timestamps are drawn to its left.
+/// The column of the first process's vertical line. Timestamps are drawn to the left of this column.
 const LEFT: i32 = 12;
 /// The minimum distance between the vertical lines of two processes, in columns.
 const DISTANCE_MIN: i32 = 11;
@@ -160,7 +160,7 @@ fn lifelines(ctx: &DrawContext<'_>, pane: &mut Pane<'_>, columns: LaneColumns, y
             pane.glyph(columns.lane(index), y, '│', theme::faint());
             continue;
         };
-        // A pause row shows the state from before the pause.
+        // A row that represents a time gap shows the state before the gap.
         let step = if is_pause { tribunal::Step(row.first.0.saturating_sub(1)) } else { row.last };
         if !ctx.index.is_up(*process, step) {
             continue;
@@ -172,8 +172,8 @@ fn lifelines(ctx: &DrawContext<'_>, pane: &mut Pane<'_>, columns: LaneColumns, y
     }
 }
 
-/// Returns the column next to the receiver's lane in which an in-flight message is drawn, and the direction from the sender to that
-/// column.
+/// Returns the column in which an in-flight message is drawn, next to the receiver's lane. Also returns the direction from the
+/// sender to that column.
 fn path(columns: LaneColumns, flight: &DiagramArrow) -> (i32, i32) {
     let way = if flight.from < flight.to { 1 } else { -1 };
     (columns.lane(flight.to) - way * (2 + i32::try_from(flight.slot).unwrap_or(0)), way)
@@ -302,7 +302,7 @@ fn state(pane: &mut Pane<'_>, columns: LaneColumns, y: i32, side: Ordering, note
     };
     let x = columns.lane(notes.first().map_or(0, |note| note.lane));
     pane.glyph(x, y, sign, style);
-    // An arrow that arrives from the right occupies the first columns.
+    // Start the label after any arrow that arrives from the right.
     let from = (x + 2..x + columns.distance).find(|from| pane.is_blank(from - 1, from + 1, y)).unwrap_or(x + 2);
     let end = (from..pane.width()).find(|x| !pane.is_blank(*x, x + 1, y)).unwrap_or(pane.width());
     let right = end - from - i32::from(end < pane.width());
@@ -321,8 +321,8 @@ fn state(pane: &mut Pane<'_>, columns: LaneColumns, y: i32, side: Ordering, note
         pane.put_left_of(x - 1, y, &before, style);
         pane.put(from, y, &after, style);
     } else if let Some(last) = notes.last() {
-        // Show only the last note, which is the result of the earlier notes. The note's label may cover the lines of in-flight
-        // messages.
+        // Label only the last event in the row, because it is the result of the earlier events. The label may be drawn over the
+        // lines of in-flight messages.
         let edge = pane.width();
         let mut is_free = |x: &i32| pane.is_blank(*x, x + 1, y) || pane.has(*x, y, WAITING);
         // Start one space after the process's vertical line or after a message's arrow.
@@ -334,7 +334,7 @@ fn state(pane: &mut Pane<'_>, columns: LaneColumns, y: i32, side: Ordering, note
     }
 }
 
-/// Joins the labels of all notes. Returns a long version followed by a short version.
+/// Joins the labels of all notes. Returns a long form of the combined label, followed by a short form.
 fn joined(notes: &[Note]) -> Vec<String> {
     if let [note] = notes {
         return note.words.clone();

@@ -2,8 +2,8 @@
 //! important.
 //!
 //! A message is important if it carries records or an error, if it is the first loss after a successful delivery, or if its
-//! delivery causes a key event. Key events on internal topics do not count. All other messages, such as heartbeats, empty fetches
-//! and metadata requests, are routine.
+//! delivery causes a key event. A key event on an internal topic does not make a message important. All other messages, such as
+//! heartbeats, empty fetches and metadata requests, are routine.
 //!
 //! Invariant: the index is built once per recording, so drawing a frame never searches the whole run.
 
@@ -16,8 +16,9 @@ use tribunal::ids::{ProcessId, Step, TopicId, TopicPartition};
 use tribunal::time::Duration;
 use tribunal::trace::{Names, fold};
 
-/// The maximum time between a delivery and its direct effect. Any effect after this interval is caused by a timer that was set
-/// during the delivery. For example, a broker's last heartbeat is also recorded as the cause of its fencing.
+/// The maximum time between a delivery and its direct effect. A later effect must come from a timer that was set when the message
+/// was delivered. For example, the trace records a broker's last heartbeat as the cause of its fencing, which happens only when the
+/// session expires.
 const EFFECT_MAX: Duration = Duration::from_millis(100);
 
 /// The categories of routine messages that are counted in the heading.
@@ -32,7 +33,7 @@ pub enum Routine {
 pub struct MessageIndex {
     /// The step at which each message was delivered or lost, indexed by the step at which it was sent.
     ends: Vec<Step>,
-    /// The first step at which each message is known to be important, indexed by the step at which it was sent.
+    /// Maps each message's send step to the first step at which the message is known to be important.
     known: Vec<Step>,
     /// Maps the delivery step of a duplicate message to the step at which the message was duplicated.
     copies: BTreeMap<Step, Step>,

@@ -49,7 +49,7 @@ impl ScreenView for MessagesView {
         draw(model, pane);
     }
 
-    /// Returns `true`, because this view draws the logs, processes and checks in the side area itself.
+    /// Returns `true`, because this view draws its own side panel with the logs, processes and checks.
     fn covers_side(&self) -> bool {
         true
     }

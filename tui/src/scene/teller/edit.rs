@@ -5,10 +5,10 @@ use tribunal::trace::narration::caption::{Action, Caption};
 use crate::scene::cast::Cast;
 use crate::scene::moment::{Act, FLIGHT, Moment, MomentKind};
 
-/// The maximum number of captions before the ending. Few people would watch an animation with more captions than this.
+/// The maximum number of captions, excluding the final captions that report the outcome. Few people would watch a longer animation.
 const SENTENCES_MAX: usize = 30;
-/// The number of captions that are kept before the first record appears. A long animation also keeps this many captions after the
-/// last step that involves a record.
+/// The number of captions that are kept before the first record appears. In a long animation, the same limit applies to the
+/// captions after the last step that involves a record.
 const AROUND: usize = 3;
 
 /// Returns the shortened list of animation steps and the number of captions that were dropped.
@@ -39,8 +39,8 @@ fn shorten(moments: &mut [Moment]) -> usize {
     count
 }
 
-/// Merges the steps in which the first record is sent, acknowledged, replicated and read into one animation step. The steps stay
-/// separate if the animation follows that record or another event occurs between them.
+/// Merges the steps in which the first record is sent, acknowledged, replicated and read into one animation step. The steps are not
+/// merged if the first record is the followed record, or if another event occurs between them.
 fn join_usual(moments: &mut Vec<Moment>, cast: &Cast, is_all: bool) {
     let Some(start) = moments.iter().position(|moment| moment.kind == MomentKind::Append) else { return };
     let records = moments.get(start).map(|first| first.records.clone()).unwrap_or_default();
@@ -61,8 +61,9 @@ fn join_usual(moments: &mut Vec<Moment>, cast: &Cast, is_all: bool) {
         replicated_by.clone_from(actors);
     }
     for part in parts {
-        // Replication starts when the record reaches the leader. If the leader does not wait for the followers, its acknowledgment
-        // starts at the same time. Reads and `acks=all` acknowledgments start after replication.
+        // Replication starts when the record reaches the leader. If the leader does not wait for the followers, the acknowledgment
+        // is animated at the same time as replication. Reads and `acks=all` acknowledgments are animated after replication
+        // finishes.
         let is_early = part.kind == MomentKind::Copy || (part.kind == MomentKind::Answer && !is_all);
         let begin = if is_early { FLIGHT } else { 2 * FLIGHT };
         first.acts.extend(part.acts.into_iter().map(|act| act.later(begin)));

@@ -38,7 +38,7 @@ impl Teller<'_> {
         }
     }
 
-    /// Returns the outcome and its visual changes if a record was lost, aborted, skipped, duplicated or reprocessed.
+    /// If a record was lost, aborted, skipped, duplicated or reprocessed, returns that outcome and the visual changes that show it.
     fn trouble(&self, record: usize) -> Option<(Fate, Vec<Act>)> {
         let (cast, survey) = (self.cast, self.survey);
         let life = &cast.records.get(record)?.life;

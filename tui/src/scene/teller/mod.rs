@@ -118,8 +118,8 @@ impl Teller<'_> {
         self.told.push(Moment { at: self.now, kind, caption: Some(caption), actors: BTreeSet::new(), records, acts });
     }
 
-    /// Adds an animation step with a [`Caption::Shared`]. If the previous step has the same action and either the same actor or the
-    /// same records, the two steps are merged.
+    /// Adds an animation step with a [`Caption::Shared`]. The new step is merged into the previous step if both show the same
+    /// action, either by the same process or on the same records.
     fn tell(&mut self, kind: MomentKind, actor: Node, records: &[usize], action: Action, acts: Vec<Act>) {
         let mut moment = Moment {
             at: self.now,

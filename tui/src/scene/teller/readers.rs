@@ -80,7 +80,7 @@ impl Teller<'_> {
             others @ 2.. => Action::ReadWithOthers(others),
             _ => Action::Read,
         };
-        // Show the record coming from the leader, unless the leader has lost the record since it sent the fetch response.
+        // Animate the record as moving from the leader, unless the leader lost the record after sending the fetch response.
         let source = self.leader.into_iter().chain(self.cast.brokers.iter().copied()).find(|broker| self.has(*broker, first));
         let mut acts = Vec::new();
         for ((record, offset), number) in shown.iter().copied().zip(0..) {

@@ -16,8 +16,8 @@ mod transactions;
 mod uses;
 
 /// The ranges of output lines to keep, each given as a pair of patterns. A range starts at the line that contains the first pattern
-/// and ends at the next line that contains the second pattern. An empty list keeps all lines. Within a pattern, ` … ` matches any
-/// text.
+/// and ends at the next line that contains the second pattern. If the list is empty, the whole output is kept. Within a pattern,
+/// ` … ` matches any text.
 pub type Keep = &'static [(&'static str, &'static str)];
 
 /// An excerpt of program output that the book shows.

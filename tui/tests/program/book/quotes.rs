@@ -1,8 +1,7 @@
 //! Tests that each program output in the book is shown with the command that prints it.
 //!
-//! The command may appear in one of three places: in the last block of commands above the output, with the previous output, or
-//! after a `$` on the output's first line. If the first line contains only `$ `, running the tests with `UPDATE_BOOK=1` fills in
-//! the command.
+//! The command must be in the nearest command block above the output, be shared with the previous output, or follow a `$` on the
+//! output's first line. If the first line contains only `$ `, running the tests with `UPDATE_BOOK=1` fills in the command.
 
 use super::excerpts::Excerpt;
 use super::{excerpts, pages};
@@ -10,14 +9,14 @@ use super::{excerpts, pages};
 /// The prefix of the line that shows which command produced an output.
 pub const PROMPT: &str = "$ ";
 
-/// The sentence between a command and an excerpt of its output.
+/// The sentence that the book prints between a command and an excerpt of its output.
 pub const CUT: &str = "The output includes:";
 
 pub fn prompt(excerpt: &Excerpt) -> String {
     format!("{PROMPT}{}{}", typed(excerpt), if excerpt.keep.is_empty() { "" } else { "  # excerpt" })
 }
 
-/// Returns the command line that a reader types.
+/// Returns the command that a reader of the book would type to produce the excerpt.
 fn typed(excerpt: &Excerpt) -> String {
     format!("tribunal {}", excerpt.command)
 }
