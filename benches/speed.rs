@@ -27,7 +27,7 @@ use tribunal::trace::course::Course;
 use tribunal::trace::{Recorder, Trace};
 use tribunal::trial::Trial;
 
-/// The same allocator that the `tribunal` binary uses.
+/// The allocator that the `tribunal` binary uses.
 #[cfg(unix)]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

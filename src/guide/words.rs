@@ -82,12 +82,12 @@ pub(super) fn statement(value: GaugeValue, measure: &Measure, names: &Names, whe
         Measure::Key(at, key) => format!("{at} {has} a record with key {key}"),
         Measure::KeyOffset(at, key) if value == GaugeValue::Nothing => format!("{at} contains no record with key {key}"),
         Measure::KeyOffset(at, key) => format!("the first record with key {key} in {at} is at offset {text}"),
-        Measure::Lost(at) => format!("{} in {at} {} lost", counted(value, "acknowledged record"), verb(value)),
+        Measure::Lost(at) => format!("{} in {at} {} lost", counted_or_none(value, "acknowledged record"), verb(value)),
         Measure::Acknowledged(producer) => {
-            format!("{} from {} {} acknowledged", counted(value, "record"), names.process(*producer), verb(value))
+            format!("{} from {} {} acknowledged", counted_or_none(value, "record"), names.process(*producer), verb(value))
         }
-        Measure::Read(readers) => format!("{} has read {}", readers.name, counted(value, "record")),
-        Measure::Processed(readers) => format!("{} has processed {}", readers.name, counted(value, "record")),
+        Measure::Read(readers) => format!("{} has read {}", readers.name, counted_or_none(value, "record")),
+        Measure::Processed(readers) => format!("{} has processed {}", readers.name, counted_or_none(value, "record")),
         Measure::TimesProcessed(readers, at, offset) => match value {
             GaugeValue::Number(0) => format!("{} has not processed offset {offset} of {at}", readers.name),
             GaugeValue::Number(1) => format!("{} has processed offset {offset} of {at} once", readers.name),
@@ -155,11 +155,10 @@ pub(super) fn rule(value: GaugeValue, measure: &Measure, names: &Names, facts: O
 }
 
 /// Formats a count with its noun, such as `1 record`, `no records` or `3 records`.
-fn counted(value: GaugeValue, thing: &str) -> String {
+fn counted_or_none(value: GaugeValue, thing: &str) -> String {
     match value {
-        GaugeValue::Number(1) => format!("1 {thing}"),
-        GaugeValue::Number(number) if number > 0 => format!("{number} {thing}s"),
-        _ => format!("no {thing}s"),
+        GaugeValue::Number(number) if number > 0 => crate::event::counted(number, thing),
+        _ => format!("no {}", crate::event::plural(thing)),
     }
 }
 

@@ -32,7 +32,7 @@ fn the_crash_of_the_leader_names_what_only_it_held() {
 fn a_truncation_names_the_records_it_removes_and_the_broken_promise() {
     let story = story_of(|event| matches!(event.fact, Fact::Log(LogFact::LogTruncated { .. })));
     assert!(story.what.contains("removes offset 4 (E)"), "{}", story.what);
-    assert!(story.what.contains("the last replica that had the record"), "{}", story.what);
+    assert!(story.what.contains("was acknowledged to p1, and this was the last replica that had it"), "{}", story.what);
 }
 
 #[test]

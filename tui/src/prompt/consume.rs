@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::event::counted;
 use tribunal::config::Owner;
 use tribunal::error::ErrorCode;
+use tribunal::event::counted;
 use tribunal::event::{ClientFact, Event, Fact, ReadRecord};
 use tribunal::ids::{Offset, PartitionIndex, ProcessId, TopicPartition};
 use tribunal::live::{Live, ReaderText};

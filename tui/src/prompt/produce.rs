@@ -3,9 +3,9 @@
 //! Kafka differs: the shell's console producer waits for each record's result, so it does not batch. Kafka's console producer
 //! batches records, with a default `linger.ms` of one second.
 
-use tribunal::event::counted;
 use tribunal::config::Owner;
 use tribunal::error::ErrorCode;
+use tribunal::event::counted;
 use tribunal::live::{Live, RecordText, Sent};
 
 use super::admin;

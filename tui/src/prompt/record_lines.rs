@@ -4,9 +4,10 @@
 //! Invariant: a producer's input is never executed as commands. If the producer command was rejected or stopped at an invalid line,
 //! the rest of its input is skipped.
 
+use tribunal::event::counted;
+
 use super::commands;
 use super::error::CommandError;
-use super::options::counted;
 
 /// A record to send.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
