@@ -217,6 +217,8 @@ pub use trial::batch::{Batch, Failure, FailureKind, run_seeds};
 #[doc(inline)]
 pub use trial::explore::Plan;
 #[doc(inline)]
+pub use trial::verdict::{FailureReason, Verdict, VerdictStatus};
+#[doc(inline)]
 pub use trial::{Outcome, Trial, run};
 #[allow(deprecated, reason = "the deprecated names are still exported")]
 pub use trial::{batch::run_seeds_with, run_with};

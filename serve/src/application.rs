@@ -1,4 +1,5 @@
-//! Monitors the applications that connect to the simulated cluster during `tribunal test`.
+//! Monitors the applications that connect to the simulated cluster during `tribunal test` or in a [`Served`](crate::Served)
+//! cluster.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,10 +10,13 @@ use std::rc::Rc;
 pub use tribunal::check::account::applications::{Applications, Compared, Contents, Findings, TopicRecords};
 use tribunal::event::{Event, Fact, NetworkFact, RunFacts};
 use tribunal::ids::ProcessId;
+use tribunal::live::Live;
 use tribunal::live::outside::{Gate, Pace};
+use tribunal::scenario::Scenario;
 use tribunal::sim::world::World;
 use tribunal::time::Instant;
 use tribunal::trace::TraceError;
+use tribunal::trial::verdict::{ApplicationEvidence, Requirements, Verdict};
 
 use crate::host::Host;
 use crate::security::refusals::Refusals;
@@ -34,6 +38,36 @@ impl Seen {
     pub fn end_of_command(&mut self) {
         self.applications.end();
         self.connected = Some(BTreeSet::new());
+    }
+
+    /// Returns the verdict on what the applications have done so far.
+    ///
+    /// `scenario` defines the cluster, and `injected` holds the text of each fault that was added to the session later. `address` is
+    /// the name under which applications receive the brokers' addresses.
+    #[must_use]
+    pub fn verdict(
+        &self,
+        live: &Live,
+        (scenario, injected): (Option<&Scenario>, &[String]),
+        address: &str,
+        requirements: &Requirements,
+    ) -> Verdict {
+        // The session's own scenario resolves the names of applications in faults, but messages quote the faults as they were written.
+        let (mut faults, written) = (live.fault_specs(), scenario.into_iter().flat_map(|scenario| &scenario.faults));
+        for (fault, text) in faults.iter_mut().zip(written.map(|fault| &fault.text).chain(injected)) {
+            fault.text.clone_from(text);
+        }
+        let evidence = ApplicationEvidence {
+            applications: &self.applications,
+            names: live.names(),
+            scenario,
+            faults: &faults,
+            effects: &live.fault_effects(),
+            untried: &self.refusals.untried(scenario),
+            is_cut_short: self.is_cut_short,
+            address,
+        };
+        Verdict::of_applications(&evidence, requirements)
     }
 }
 

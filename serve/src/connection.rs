@@ -59,6 +59,8 @@ pub(crate) struct ClientConnection {
     pub last_used: Instant,
     /// The simulated process that represents the client's application. This field is set when the first request arrives.
     pub client: ProcessId,
+    /// The `client.id` in the connection's first request.
+    pub client_id: Arc<String>,
     /// The corresponding simulated connection, which is opened when the first request arrives.
     pub number: Option<ConnectionNumber>,
     pub pending: Option<Pending>,
@@ -111,6 +113,7 @@ impl ClientConnection {
             peer,
             last_used: now,
             client: ProcessId::World,
+            client_id: Arc::default(),
             number: None,
             pending: None,
             parked: None,

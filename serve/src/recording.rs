@@ -1,4 +1,5 @@
-//! Records a session's trace, which contains every simulated event as well as the applications' sends and acknowledgments.
+//! Records a session's trace, which contains every simulated event as well as the applications' sends, acknowledgments and
+//! fetched records.
 //!
 //! A simulated producer emits an event for each record that it sends, and the invariant checks compare those events with the logs.
 //! For an external client, this module derives the same events from the batches in its Produce requests. The invariant checks can
@@ -9,11 +10,12 @@ use std::panic::Location;
 use std::path::Path;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use tribunal::error::ErrorCode;
 use tribunal::event::{Acks, ClientFact, ConnectionNumber, Event, Fact, RunFacts, SentRecord};
 use tribunal::ids::{BrokerId, Digest, Offset, ProcessId, SendId, TopicPartition};
 use tribunal::protocol::{ProduceRequest, ProduceResponse, Response};
-use tribunal::record::{RecordBatch, digest};
+use tribunal::record::{BatchHeader, RecordBatch, digest};
 use tribunal::sim::world::World;
 use tribunal::trace::TraceError;
 use tribunal::trace::stream::TraceStream;
@@ -72,6 +74,18 @@ impl SessionRecording {
         };
         self.stream.as_mut().ok_or_else(unwritable)?.save(file, run)?;
         Ok(self.is_open())
+    }
+
+    /// Emits an event for each partition from which a Fetch response returns records to an application.
+    pub fn fetched(&self, response: &Response, client: ProcessId, client_id: &Arc<String>, world: &mut World) {
+        let Response::Fetch(fetch) = response else { return };
+        let header = |batch: Option<&Bytes>| BatchHeader::parse(batch?).ok();
+        for fetched in fetch.partitions.iter().filter(|_| self.is_open()) {
+            if let Some((first, last)) = header(fetched.batches.first()).zip(header(fetched.batches.last())) {
+                let (partition, from, to) = (fetched.partition, first.base_offset, last.last_offset().next());
+                world.tell(client, ClientFact::RecordsFetched { partition, from, to, client: Arc::clone(client_id) });
+            }
+        }
     }
 
     /// Emits a send event for each record in an application's Produce request.

@@ -14,7 +14,7 @@ use super::script::{ClientTable, ScriptEntry};
 use crate::broker::Broker;
 use crate::event::{Event, RunFacts};
 use crate::ids::{ProcessId, Step};
-use crate::scenario::{AnswerSpec, DURATION_MAX, Scenario, ScenarioError};
+use crate::scenario::{AnswerSpec, DURATION_MAX, FaultSpec, Scenario, ScenarioError};
 use crate::sim::world::World;
 use crate::time::{Duration, Instant};
 use crate::trace::TraceError;
@@ -86,6 +86,12 @@ impl Live {
         let run = self.run_facts();
         let gate = self.gate.as_mut()?;
         Some(run.and_then(|run| gate.save(file, run).map_err(|error| error.to_string())))
+    }
+
+    /// Returns the session's scripted faults, in the order of [`Live::fault_effects`].
+    #[must_use]
+    pub fn fault_specs(&self) -> Vec<FaultSpec> {
+        self.world.scripted_faults()
     }
 
     /// Rebuilds the contents of the session's first event to include the clients and faults that were added later.

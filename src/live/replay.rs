@@ -60,6 +60,24 @@ pub struct Replay {
     pub difference: Option<Step>,
 }
 
+/// How much of a recorded session a replay covers. A replay that diverges can end early.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReplayExtent {
+    pub replayed_events: u64,
+    pub recorded_events: u64,
+    /// Whether every recorded input was still valid.
+    pub has_all_inputs: bool,
+}
+
+impl ReplayExtent {
+    /// Returns whether the replay covers the whole session. A replay that diverges may have slightly fewer events for the same
+    /// inputs, but one that lacks more than a tenth of the events has lost the connections of its clients.
+    #[must_use]
+    pub fn is_complete(self) -> bool {
+        self.has_all_inputs && self.replayed_events >= self.recorded_events - self.recorded_events / 10
+    }
+}
+
 /// Returns whether a file starts with the magic bytes of a session file.
 #[must_use]
 pub fn is_session_file(path: &Path) -> bool {
@@ -97,6 +115,11 @@ impl SessionFile {
 
     /// Replays the session. Returns [`SessionError::Damaged`] if the recorded inputs are invalid.
     pub fn replay(&self) -> Result<Replay, SessionError> {
+        self.replay_with_extent().map(|(replay, _)| replay)
+    }
+
+    /// Like [`SessionFile::replay`], but also returns how much of the session the replay covers.
+    pub fn replay_with_extent(&self) -> Result<(Replay, ReplayExtent), SessionError> {
         let mut outcome = Err(String::new());
         // The simulator assumes that its inputs are valid. Inputs recorded by another version may violate the simulator's
         // assertions, so catch any panic.
@@ -104,7 +127,7 @@ impl SessionFile {
         guard.and(outcome).map_err(SessionError::Damaged)
     }
 
-    fn run(&self) -> Result<Replay, String> {
+    fn run(&self) -> Result<(Replay, ReplayExtent), String> {
         let mut body = &self.body[..];
         let Ok(SessionPart::Input(WorldInput::New { text, seed })) = SessionPart::take(&mut body) else {
             return Err("the recording does not start with a scenario".to_owned());
@@ -114,9 +137,13 @@ impl SessionFile {
         let mut replayed =
             Replayed { world, events: Vec::new(), unchecked: VecDeque::new(), checked: Vec::new(), buffer: Vec::new() };
         let mut difference = None;
-        let mut fits = true;
+        let (mut fits, mut recorded_events) = (true, 0);
         loop {
-            match SessionPart::take(&mut body).map_err(|error| error.to_string())? {
+            let part = SessionPart::take(&mut body).map_err(|error| error.to_string())?;
+            if let SessionPart::Checks(values) = &part {
+                recorded_events += values.len() as u64;
+            }
+            match part {
                 // The file stores a four-byte hash for every event. The remaining file size therefore limits the number of events,
                 // even if an input's count is corrupt.
                 SessionPart::Input(input) if difference.is_none() => replayed.give(input, body.len() / 4)?,
@@ -139,7 +166,13 @@ impl SessionFile {
                         difference = Some(more.0.step);
                         replayed.checked.push(more);
                     }
-                    return Ok(Replay { trace: trace_of(&replayed.checked, &text, seed)?, difference });
+                    let trace = trace_of(&replayed.checked, &text, seed)?;
+                    // A trace has one more event than its recording, which marks the end of the run.
+                    let (replayed_events, recorded_events) = (trace.events.len() as u64, recorded_events + 1);
+                    return Ok((
+                        Replay { trace, difference },
+                        ReplayExtent { replayed_events, recorded_events, has_all_inputs: fits },
+                    ));
                 }
             }
         }

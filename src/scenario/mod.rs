@@ -38,6 +38,7 @@ pub use error::ScenarioError;
 #[doc(hidden)]
 pub use error::ScenarioError as Mistake;
 pub use format::schema::schema;
+pub use parts::allowance::Allowance;
 pub use parts::answer_model::{AnswerHarm, AnswerSpec};
 pub use parts::fault_model::{
     Chaos, ChaosKind, ClientAction, FaultAction, FaultSpec, FileKind, FileSpec, MessageSpec, Role, Target, Trigger, When,

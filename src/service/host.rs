@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::client::{Calls, Here};
 use super::life::{Life, move_clock};
 use super::program::ProgramEnd;
-use super::{Env, Service, logs};
+use super::{Env, Service, logs, panics};
 use crate::context::ClientReply;
 use crate::ids::{Incarnation, ProcessId};
 use crate::scenario::Scenario;
@@ -118,6 +118,7 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Runs a scenario with its services.
 pub(super) fn run(scenario: &Scenario, options: &RunOptions, services: &[Service], observe: Observer<'_>) -> ServiceRun {
+    panics::install_hook();
     let (channel, batches) = sync_channel(BATCHES);
     let running = Arc::<Mutex<Running>>::default();
     let (scenario, options, services, watched) = (scenario.clone(), options.clone(), services.to_vec(), Arc::clone(&running));

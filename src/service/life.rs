@@ -15,6 +15,7 @@ use tokio::runtime::{Builder, Runtime};
 
 #[cfg(tokio_unstable)]
 use super::closures::Closures;
+use super::panics::Panics;
 use super::program::{Program, ProgramEnd};
 use super::{Env, Service};
 use crate::ids::Incarnation;
@@ -66,6 +67,7 @@ pub(super) struct Life {
     pub(super) incarnation: Incarnation,
     runtime: Arc<Runtime>,
     idle: Arc<Idle>,
+    panics: Panics,
     /// The handle that controls the blocking thread, or `None` while the service is running.
     #[cfg(tokio_unstable)]
     closures: Option<Closures>,
@@ -86,6 +88,7 @@ pub(super) struct Runnable {
     closures: Option<Closures>,
     runtime: Arc<Runtime>,
     idle: Arc<Idle>,
+    panics: Panics,
     passed: Duration,
 }
 
@@ -95,6 +98,10 @@ impl Life {
         let parked = Arc::clone(&idle);
         let mut builder = Builder::new_current_thread();
         builder.enable_time().start_paused(true).on_thread_park(move || parked.note_parked());
+        // The runtime starts threads only for `spawn_blocking` closures.
+        let panics = Panics::default();
+        let of_closures = panics.clone();
+        builder.on_thread_start(move || of_closures.enter());
         #[cfg(tokio_unstable)]
         {
             builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&(seed ^ u64::from(incarnation.0) << 32).to_le_bytes()));
@@ -114,6 +121,7 @@ impl Life {
             closures: Some(Closures::begin(&runtime)),
             runtime,
             idle,
+            panics,
             program: Some(program),
             begun: now,
             now,
@@ -144,6 +152,7 @@ impl Life {
             closures: self.closures.take(),
             runtime: Arc::clone(&self.runtime),
             idle: Arc::clone(&self.idle),
+            panics: self.panics.clone(),
             passed,
         }
     }
@@ -171,11 +180,12 @@ impl Life {
 }
 
 impl Runnable {
-    /// Runs the service until no task can make progress. If the service function finishes, returns its result. Before each batch of
+    /// Runs the service until no task can make progress. If the service finishes or panics, returns how it ended. Before each batch of
     /// `spawn_blocking` closures, `before_closures` is called with the size of the batch.
     pub(super) fn run(&mut self, before_closures: impl Fn(usize)) -> Option<ProgramEnd> {
         let mut end = None;
         let (runtime, idle) = (Arc::clone(&self.runtime), Arc::clone(&self.idle));
+        self.panics.enter();
         runtime.block_on(async {
             if self.passed > Duration::ZERO {
                 tokio::time::advance(std::time::Duration::from_micros(self.passed.0)).await;
@@ -196,7 +206,9 @@ impl Runnable {
                 }
             }
         });
-        end
+        Panics::leave();
+        // A panic in any task ends the incarnation, as it would in a program that is built with `panic = "abort"`.
+        self.panics.take().map(ProgramEnd::Panicked).or(end)
     }
 
     /// Runs the queued `spawn_blocking` closures and returns whether there were any.

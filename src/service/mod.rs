@@ -20,6 +20,7 @@
 //! | `host` | schedules the simulator and the services |
 //! | `life` | holds the runtime and clock of one service incarnation |
 //! | `program` | polls the service's main future |
+//! | `panics` | detects panics in spawned tasks |
 //! | `closures` | runs `spawn_blocking` closures |
 //! | [`client`] | handles blocking and async calls to Kafka clients |
 //! | `logs` | captures log output |
@@ -31,6 +32,7 @@ mod closures;
 mod host;
 mod life;
 mod logs;
+mod panics;
 mod program;
 mod trial;
 
@@ -148,18 +150,21 @@ impl Service {
 /// scenario's other clients.
 ///
 /// ```
-/// use tribunal::{Duration, Scenario};
 /// use tribunal::service::Env;
+/// use tribunal::{Duration, FailureKind, Scenario};
 ///
+/// // A real service creates its Kafka clients with the `tribunal-rdkafka` crate and connects them to `env.bootstrap_servers()`.
 /// async fn clock(env: Env) {
 ///     tokio::time::sleep(std::time::Duration::from_secs(1)).await;
 ///     tracing::info!("{} has run for a second", env.name());
-///     std::future::pending::<()>().await;
 /// }
 ///
 /// let scenario = Scenario::builder("calm").duration(Duration::from_secs(5)).topic("orders", |topic| topic).build()?;
-/// let batch = tribunal::service("clock", clock).run_seeds(&scenario, 0..3);
-/// assert_eq!(batch.failures, []);
+/// let trial = tribunal::service("clock", clock);
+///
+/// // This service neither produces nor consumes a record, so the test fails unless it allows an idle service.
+/// assert_eq!(trial.run(&scenario, 0).failure_kinds, [FailureKind::NothingTested]);
+/// assert_eq!(trial.allow("idle").run_seeds(&scenario, 0..3).failures, []);
 /// # Ok::<(), tribunal::ScenarioError>(())
 /// ```
 pub fn service<F, R>(name: &str, program: F) -> ServiceTrial

@@ -71,7 +71,7 @@ impl Program {
 }
 
 /// Extracts the message from a panic payload.
-fn text_of(panic: &(dyn Any + Send)) -> String {
+pub(super) fn text_of(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
     text.unwrap_or("(no panic message)").to_owned()
 }

@@ -1,35 +1,34 @@
 //! Runs a scenario with services for one or more seeds and checks what happened to the records.
 //!
-//! The checks are the same as in `tribunal test`. Every acknowledged record must be stored exactly once and in order, and must be
-//! consumed. Every transaction must complete. A test can also require one output record for each input record. The scenario's own
-//! checks apply too, as in any other run.
+//! The [`Verdict`](crate::Verdict) applies both the rules of `tribunal test` and the rules of any other run of a scenario.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{ControlFlow, Range};
 use std::panic::Location;
 use std::sync::Once;
 
-use super::host::{self, Ended};
+use super::host::{self, Ended, ServiceRun};
 use super::program::ProgramEnd;
 use super::{Ending, Env, Service};
-use crate::check::account::applications::{Applications, Findings, Mismatch};
-use crate::check::{CustomCheck, Watched};
+use crate::check::account::applications::{Applications, Findings};
+use crate::check::{Account, CustomCheck, Watched};
 use crate::client::service::{SENDS_PER_CLIENT, ServiceSetup};
-use crate::config::nearest;
-use crate::event::{ClientFact, ConnectionNumber, Event, Fact, counted};
+use crate::event::{ClientFact, ConnectionNumber, Event, Fact, WorldFact};
 use crate::ids::{BrokerId, ProcessId, SendId};
-use crate::scenario::{Scenario, ServiceSpec};
+use crate::scenario::{Allowance, FaultAction, FaultSpec, Role, Scenario, ServiceSpec, Target};
 use crate::sim::host::RunOptions;
 use crate::time::{Duration, Instant};
 use crate::trace::Recorder;
-use crate::trial::batch::{Batch, Failure, FailureKind, check_failure, has_own_case};
+use crate::trial::batch::{Batch, Failure, FailureKind};
 use crate::trial::explore::{Plan, explore};
-use crate::trial::{Outcome, failures, judge, miscounts, output_folder};
+use crate::trial::verdict::{FailureReason, Requirements, ServiceCode};
+use crate::trial::{Outcome, test_output};
 
 /// The default time that services are given to finish their work after the scenario ends. [`ServiceTrial::settling`] overrides this
 /// value.
 const SETTLING: Duration = Duration::from_secs(10);
 /// The maximum number of trace files to write for the failing runs of a batch.
-const TRACES_MAX: usize = 3;
+const TRACES_MAX: usize = 10;
 /// The check name that is reported when a service itself fails.
 const SERVICE: &str = "service";
 
@@ -37,18 +36,14 @@ const SERVICE: &str = "service";
 #[derive(Clone, Debug)]
 pub struct ServiceTrial {
     services: Vec<Service>,
-    /// The pairs of input and output topics. Each input record must produce one output record.
-    each: Vec<(String, String)>,
-    /// The expected number of records in each listed topic.
-    counts: Vec<(String, u64)>,
-    allowed: Vec<String>,
+    requirements: Requirements,
     settling: Duration,
 }
 
 /// The result of running services with one seed.
 #[derive(Debug)]
 pub struct ServiceOutcome {
-    /// The events, counters and check results, as for a run without services.
+    /// The verdict, events, counters and check results, as for a run without services.
     pub outcome: Outcome,
     /// A summary of what happened to the records.
     pub findings: Findings,
@@ -60,7 +55,7 @@ pub struct ServiceOutcome {
 
 impl ServiceTrial {
     pub(super) fn new(service: Service) -> Self {
-        Self { services: vec![service], each: Vec::new(), counts: Vec::new(), allowed: Vec::new(), settling: SETTLING }
+        Self { services: vec![service], requirements: Requirements::default(), settling: SETTLING }
     }
 
     /// Adds another service to the test.
@@ -77,44 +72,31 @@ impl ServiceTrial {
     /// Requires exactly one record in the topic `to` for each record in the topic `from`. Records are matched by key, or by value
     /// if they have no key.
     #[must_use]
-    pub fn each(mut self, from: &str, to: &str) -> Self {
-        self.each.push((from.to_owned(), to.to_owned()));
-        self
+    pub fn each(self, from: &str, to: &str) -> Self {
+        Self { requirements: self.requirements.each(from, to), ..self }
     }
 
     /// Requires `topic` to contain exactly `records` records at the end of the run. No other check can detect records that a
     /// service never sent.
     #[must_use]
-    pub fn count(mut self, topic: &str, records: u64) -> Self {
-        self.counts.push((topic.to_owned(), records));
-        self
+    pub fn count(self, topic: &str, records: u64) -> Self {
+        Self { requirements: self.requirements.count(topic, records), ..self }
     }
 
-    /// Allows a result that would otherwise fail the test, in the same way as `tribunal test --allow`.
+    /// Allows a kind of problem that would otherwise fail the test, in the same way as `tribunal test --allow`.
     ///
-    /// The valid results are `lost`, `duplicates`, `reordered`, `scattered`, `unread`, `open` and `reprocessed`. If `reprocessed`
-    /// is allowed, [`ServiceTrial::each`] accepts several output records for one input record.
+    /// [`Allowance::NAMES`] lists the valid names. If `reprocessed` is allowed, [`ServiceTrial::each`] accepts several output
+    /// records for one input record.
     ///
     /// # Panics
     ///
-    /// Panics if `result` is not a valid result name.
+    /// Panics if `problem` is not a valid name.
     #[must_use]
-    pub fn allow(mut self, result: &str) -> Self {
-        // Each pair holds a result's documented name and its name in `Failure::check`. Both names are accepted.
-        const RESULTS: [(&str, &str); 7] = [
-            ("lost", "lost"),
-            ("duplicates", "doubled"),
-            ("reordered", "disorder"),
-            ("scattered", "scattered"),
-            ("unread", "unread"),
-            ("open", "open"),
-            ("reprocessed", "again"),
-        ];
-        let Some((_, check)) = RESULTS.into_iter().find(|(name, check)| [*name, *check].contains(&result)) else {
-            panic!("cannot allow `{result}`: expected one of {}", RESULTS.map(|(name, _)| name).join(", "));
+    pub fn allow(self, problem: &str) -> Self {
+        let Some(problem) = Allowance::from_name(problem) else {
+            panic!("cannot allow `{problem}`: expected one of {}", Allowance::NAMES.join(", "));
         };
-        self.allowed.push(check.to_owned());
-        self
+        Self { requirements: self.requirements.allow(problem), ..self }
     }
 
     /// Sets how long the run continues after the scenario ends, so that services can finish their work. The scenario's producers
@@ -128,12 +110,13 @@ impl ServiceTrial {
     /// Runs the services with one seed and records the events.
     #[must_use]
     pub fn run(&self, scenario: &Scenario, seed: u64) -> ServiceOutcome {
-        self.run_one(&self.prepared(scenario), seed, true, None)
+        self.run_one(scenario, seed, true, None)
     }
 
-    /// Runs the services with every seed in `seeds`, using all cores. For the first three failing seeds, the failure details
-    /// include a `tribunal watch` command that opens the run's trace.
+    /// Runs the services with every seed in `seeds`, using all cores. For the first ten failing seeds, the failure details
+    /// include a `tribunal watch` command that opens the run's trace at the failure.
     #[must_use]
+    #[track_caller]
     pub fn run_seeds(&self, scenario: &Scenario, seeds: Range<u64>) -> Batch {
         self.with_traces(scenario, self.judge_seeds(scenario, seeds))
     }
@@ -141,14 +124,14 @@ impl ServiceTrial {
     /// Like [`ServiceTrial::run_seeds`], but also runs a custom check. See [`Trial::with_check`](crate::Trial::with_check) for an
     /// example.
     #[must_use]
+    #[track_caller]
     pub fn run_seeds_with<C: CustomCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) -> Batch {
         self.with_traces(scenario, self.judge_seeds_with(scenario, seeds, check))
     }
 
     /// Like [`ServiceTrial::run_seeds`], but writes no trace files.
     pub(crate) fn judge_seeds(&self, scenario: &Scenario, seeds: Range<u64>) -> Batch {
-        let scenario = self.prepared(scenario);
-        gather(seeds, None, &|seed| self.run_one(&scenario, seed, false, None))
+        gather(seeds, &|seed| self.run_one(scenario, seed, false, None))
     }
 
     /// Like [`ServiceTrial::run_seeds_with`], but writes no trace files.
@@ -158,16 +141,14 @@ impl ServiceTrial {
         seeds: Range<u64>,
         check: impl Fn() -> C + Sync,
     ) -> Batch {
-        let scenario = self.prepared(scenario);
-        gather(seeds, Some(check().name()), &|seed| self.run_one(&scenario, seed, false, Some(&mut check())))
+        gather(seeds, &|seed| self.run_one(scenario, seed, false, Some(&mut check())))
     }
 
     /// Tests the services for determinism by running every seed twice. Each failure identifies the first event that differs between
     /// the two runs. The first differing event shows where a service used an input that the simulator does not control.
     #[must_use]
     pub fn verify(&self, scenario: &Scenario, seeds: Range<u64>) -> Vec<Failure> {
-        let scenario = self.prepared(scenario);
-        seeds.filter_map(|seed| self.difference(&scenario, seed)).collect()
+        seeds.filter_map(|seed| self.difference(scenario, seed)).collect()
     }
 
     fn difference(&self, scenario: &Scenario, seed: u64) -> Option<Failure> {
@@ -189,12 +170,13 @@ impl ServiceTrial {
         Some(Failure { seed, check: "repeatable", detail })
     }
 
-    /// Returns a copy of the scenario that includes every service. The copy runs longer than the original, by the time set with
-    /// [`ServiceTrial::settling`].
-    fn prepared(&self, scenario: &Scenario) -> Scenario {
+    /// Returns a copy of the scenario that has the seed's settings and includes every service. The copy runs longer than the
+    /// original, by the time set with [`ServiceTrial::settling`].
+    fn prepared(&self, scenario: &Scenario, seed: u64) -> Scenario {
         static ONCE: Once = Once::new();
         ONCE.call_once(|| missing_flags().into_iter().for_each(|flags| eprintln!("tribunal: {flags}")));
-        let mut scenario = scenario.clone();
+        // Choosing the settings of `[[vary]]` parses the scenario's text again, which would discard the changes below.
+        let mut scenario = Scenario { vary: Vec::new(), ..scenario.drawn(seed).into_owned() };
         let end = Instant::ZERO.plus(scenario.duration);
         for producer in &mut scenario.producers {
             producer.load.iter_mut().for_each(|load| load.until = load.until.min(end));
@@ -222,192 +204,152 @@ impl ServiceTrial {
         scenario
     }
 
-    fn run_one(&self, scenario: &Scenario, seed: u64, keep_trace: bool, own: Option<&mut dyn CustomCheck>) -> ServiceOutcome {
+    /// Returns a failure for each function whose service the scenario does not declare, if faults target another service. The
+    /// function would run without any of these faults, which is probably the result of a misspelled name.
+    fn undeclared(&self, scenario: &Scenario) -> Vec<FailureReason> {
+        let is_target = |service: &&ServiceSpec| scenario.faults.iter().any(|fault| targets(fault, service));
+        let Some(target) = scenario.services.iter().find(is_target) else { return Vec::new() };
+        let undeclared =
+            self.services.iter().filter(|service| scenario.services.iter().all(|known| known.setup.name != service.name));
+        let failure = |Service { name, .. }: &Service| {
+            let summary = format!(
+                "the scenario does not declare the service `{name}`, and its faults target `{}` instead; correct the name or declare the \
+                 service",
+                target.setup.name
+            );
+            FailureReason::new(SERVICE, FailureKind::UndeclaredService, summary).about(name)
+        };
+        undeclared.map(failure).collect()
+    }
+
+    fn run_one(&self, original: &Scenario, seed: u64, keep_trace: bool, own: Option<&mut dyn CustomCheck>) -> ServiceOutcome {
+        let scenario = &self.prepared(original, seed);
         let mut applications = Applications::judged_by(scenario.promises());
         for service in &scenario.services {
             applications.admit(&service.setup.name, service.setup.process);
         }
         let mut own = own.map(Watched::new);
-        let mut recorder = Recorder::new(keep_trace);
+        let (mut recorder, mut senders) = (Recorder::new(keep_trace), Senders::default());
         let mut observe = |event: &Event, source: &'static Location<'static>| {
             recorder.observe(event, source);
-            applications.observe_with(event, sender(event), own.as_mut());
+            applications.observe_with(event, senders.of(event), own.as_mut());
         };
-        let ran = host::run(scenario, &RunOptions::of(seed), &self.services, &mut observe);
-        let names = applications.checks().names().clone();
-        let findings = applications.findings(&names);
-        let mut failed = self.complaints(&findings, &applications, seed);
-        failed.extend(ran.ended.iter().filter_map(|ended| failure(ended, seed)));
-        if let Some(name) = &ran.stuck {
-            let detail = format!(
+        let ServiceRun { summary, ended, stuck } = host::run(scenario, &RunOptions::of(seed), &self.services, &mut observe);
+        let checks = applications.checks();
+        let (findings, account) = (applications.findings(checks.names()), applications.summary());
+        let ended: Vec<_> = ended.iter().filter_map(|ended| failure(ended, &account)).collect();
+        let functions: Vec<&str> = self.services.iter().map(|service| service.name.as_str()).collect();
+        let own = own.map(|own| own.finish(checks));
+        let mut outcome =
+            Outcome::of_checks(scenario, (seed, summary), (checks.clone(), own, account), ServiceCode::Provided(&functions));
+
+        let mut verdict = std::mem::take(&mut outcome.verdict);
+        verdict.add_services_records(scenario, (&applications, checks.names(), &findings), &self.requirements);
+        // A service that has failed leaves its work unfinished, so its failure is the cause of the others.
+        verdict
+            .failures
+            .retain(|idle| idle.allowance() != Some(Allowance::Idle) || ended.iter().all(|it| it.subject != idle.subject));
+        verdict.failures.splice(0..0, self.undeclared(original).into_iter().chain(ended));
+        if let Some(name) = stuck {
+            let summary = format!(
                 "`{name}` ran for 10 s without yielding, which blocks the whole simulation; look for a busy loop or a \
                  blocking call"
             );
-            failed = vec![(Failure { seed, check: SERVICE, detail }, FailureKind::ServiceStuck)];
+            verdict.failures = vec![FailureReason::new(SERVICE, FailureKind::ServiceStuck, summary).about(&name)];
         }
-        let (counts, idle_times, account) = {
-            let checks = applications.checks();
-            (*checks.counts(), checks.idle_times(), checks.account())
-        };
-        let (lost_records, stored_again) = (applications.checks().lost_records(), applications.checks().stored_again());
-        let own = own.map(|own| own.finish(applications.checks()));
-        let mut checks = applications.finish();
-        checks.extend(own);
-        if ran.stuck.is_none() {
-            failed.extend(failures(scenario, &checks).map(|check| check_failure(seed, check)));
-        }
-        let met = judge(scenario, &checks, &counts);
-        let miscounts = miscounts(scenario, &counts);
-        let hash = recorder.hash();
-        let outcome = Outcome {
-            seed,
-            summary: ran.summary,
-            hash,
-            checks,
-            counts,
-            lost_records,
-            stored_again,
-            idle_times,
-            account,
-            trace: keep_trace.then(|| recorder.into_trace()),
-            // The scenario alone cannot reproduce this run, because it does not contain the service functions.
-            scenario: None,
-            met,
-            miscounts,
-            marks: Vec::new(),
-            warnings: Vec::new(),
-        };
-        let (failures, failure_kinds) = failed.into_iter().unzip();
+        let failure =
+            |reason: &FailureReason| (Failure { seed, check: reason.check, detail: reason.detail.clone() }, reason.kind.clone());
+        let (failures, failure_kinds) = verdict.failures.iter().map(failure).unzip();
+        // The outcome has no scenario, because the scenario alone cannot reproduce the run without the service functions.
+        let outcome =
+            Outcome { hash: recorder.hash(), trace: keep_trace.then(|| recorder.into_trace()), ..outcome.with_verdict(verdict) };
         ServiceOutcome { outcome, findings, failures, failure_kinds }
     }
 
-    fn complaints(&self, findings: &Findings, applications: &Applications, seed: u64) -> Vec<(Failure, FailureKind)> {
-        let is_allowed = |word: &str| self.allowed.iter().any(|allowed| allowed == word);
-        let complaints = findings.complaints().into_iter().filter(|(word, _)| !is_allowed(word));
-        let mut failed = Vec::new();
-        let mut fail = |check, (kind, detail)| failed.push((Failure { seed, check, detail }, kind));
-        for (check, sentence) in complaints {
-            let detail = format!("{sentence} ({})", findings.details(check).join("; "));
-            fail(check, (FailureKind::Violation(check.to_owned()), detail));
-        }
-        let names = applications.checks().names();
-        let unknown = |topic: &String| {
-            let is_known = names.topics().any(|(_, known)| known == topic);
-            let near = nearest(topic, names.topics().map(|(_, known)| known)).map(|near| format!(" (did you mean `{near}`?)"));
-            (!is_known).then(|| (FailureKind::UnknownTopic, format!("there is no topic `{topic}`{}", near.unwrap_or_default())))
-        };
-        for (topic, wanted) in &self.counts {
-            let records = applications.count(names, topic);
-            if records != *wanted {
-                let detail = format!("expected {} in `{topic}`, but found {records}", counted(*wanted, "record"));
-                fail("count", unknown(topic).unwrap_or((FailureKind::WrongCount(topic.clone()), detail)));
-            }
-        }
-        for (from, to) in &self.each {
-            if let Some(unknown) = unknown(from).or_else(|| unknown(to)) {
-                fail("each", unknown);
-                continue;
-            }
-            let (input, output) = (applications.records(names, from), applications.records(names, to));
-            let may_repeat = is_allowed("again");
-            if let Some(mismatch) = input.first_mismatch(&output, may_repeat) {
-                let (kind, found) = describe_mismatch(&mismatch, from);
-                let one = if may_repeat { "at least one" } else { "one" };
-                let mut detail = format!("expected {one} record in `{to}` for each record in `{from}`, but {found}");
-                let compared = input.compare(&output);
-                let repeated = if may_repeat { 0 } else { compared.repeated.len() };
-                if compared.missing.len() + repeated + compared.unknown.len() > 1 {
-                    detail = format!("{detail}. In total: {}", compared.differences(may_repeat).join("; "));
-                }
-                fail("each", (kind, detail));
-            }
-        }
-        failed
-    }
-
-    /// Reruns the first few failing seeds to write their traces, and appends a `tribunal watch` command to each failure.
+    /// Reruns the first failing seeds to write their traces, and appends a `tribunal watch` command to each of their failures.
+    #[track_caller]
     fn with_traces(&self, scenario: &Scenario, mut batch: Batch) -> Batch {
-        let mut written: Vec<(u64, String)> = Vec::new();
-        let can_be_rerun: Vec<bool> =
-            batch.failures_with_kinds().map(|(_, kind)| kind.is_none_or(FailureKind::can_be_rerun)).collect();
-        for (failure, can_be_rerun) in batch.failures.iter_mut().zip(can_be_rerun) {
-            let is_known = written.iter().any(|(seed, _)| *seed == failure.seed);
-            if !is_known && written.len() < TRACES_MAX && can_be_rerun {
-                let ran = self.run(scenario, failure.seed);
-                let path = output_folder().join(format!("{}-{}.trace", scenario.name, failure.seed));
-                let is_written = std::fs::create_dir_all(output_folder()).is_ok()
-                    && ran.outcome.trace.is_some_and(|trace| trace.write(&path).is_ok());
-                written.extend(is_written.then(|| (failure.seed, path.display().to_string())));
-            }
-            if let Some((_, path)) = written.iter().find(|(seed, _)| *seed == failure.seed) {
-                failure.detail = format!("{}\n  tribunal watch {path}", failure.detail);
+        let caller = Location::caller();
+        let can_be_rerun = batch.failures_with_kinds().filter(|(_, kind)| kind.is_none_or(FailureKind::can_be_rerun));
+        let seeds: BTreeSet<u64> = can_be_rerun.map(|(failure, _)| failure.seed).collect();
+        for seed in seeds.into_iter().take(TRACES_MAX) {
+            let Outcome { trace: Some(trace), verdict, .. } = self.run(scenario, seed).outcome else { continue };
+            let file = test_output::file(caller, &format!("{}-{seed}", scenario.name), "trace");
+            let Some(file) = file.filter(|file| trace.write(file).is_ok()) else { continue };
+            for failure in batch.failures.iter_mut().filter(|failure| failure.seed == seed) {
+                let reason =
+                    verdict.failures.iter().find(|reason| reason.check == failure.check && reason.detail == failure.detail);
+                failure.detail += &format!("\n  {}", test_output::watch_command(&file, reason.and_then(|reason| reason.step)));
             }
         }
         batch
     }
 }
 
-/// Calls the given closure once per seed and combines the outcomes. If the closure runs a custom check, the `own` argument gives
-/// the name of that check.
-fn gather(seeds: Range<u64>, own: Option<&'static str>, one: &(dyn Fn(u64) -> ServiceOutcome + Sync)) -> Batch {
+/// Calls the given closure once per seed and combines the outcomes.
+fn gather(seeds: Range<u64>, one: &(dyn Fn(u64) -> ServiceOutcome + Sync)) -> Batch {
     let mut batch = Batch::default();
-    let (mut has_tested, mut has_own_cases) = (false, false);
-    let first = seeds.start;
     explore(&Plan::of(seeds), one, |_, ran| {
-        let Findings { written, groups, .. } = ran.findings;
-        has_tested |= written > 0 || groups > 0 || !ran.failures.is_empty();
-        has_own_cases |= own.is_some() && has_own_case(&ran.outcome);
-        batch.seeds += 1;
-        batch.failed += u64::from(!ran.failures.is_empty());
-        batch.events += ran.outcome.summary.events;
-        batch.turns += ran.outcome.summary.turns;
-        ran.failures.into_iter().zip(ran.failure_kinds).for_each(|(failure, kind)| batch.add_failure(failure, kind));
+        batch.add(&Batch::of(&ran.outcome));
         ControlFlow::Continue(())
     });
-    batch.failures.sort_by_key(|failure| failure.seed);
-    if batch.seeds > 0 && !has_tested {
-        batch.add_untested(first, SERVICE, "no record was written and no consumer group was active");
-    }
-    if let Some(own) = own.filter(|_| batch.seeds > 0 && !has_own_cases) {
-        batch.add_unexercised_check(first, own);
-    }
+    let untested = batch.take_untested();
+    batch.add(&untested);
+    batch.sort();
     batch
 }
 
-/// Classifies a mismatch found by [`ServiceTrial::each`] and describes it with a clause such as ``key `k838` has 2``. `from` is the
-/// input topic.
-fn describe_mismatch(mismatch: &Mismatch, from: &str) -> (FailureKind, String) {
-    let Mismatch { name, is_key, inputs, outputs } = mismatch;
-    let subject = format!("{} `{name}`", if *is_key { "key" } else { "value" });
-    let kind = if outputs < inputs { FailureKind::MissingOutput } else { FailureKind::DuplicateOutput };
-    match (inputs, outputs) {
-        (0, _) => (FailureKind::UnexpectedOutput, format!("{subject} does not occur in `{from}`")),
-        (_, 0) => (kind, format!("{subject} has none")),
-        (1, _) => (kind, format!("{subject} has {outputs}")),
-        _ => (kind, format!("{subject} has {outputs} instead of {inputs}")),
-    }
+/// Returns whether a fault names a service.
+fn targets(fault: &FaultSpec, service: &ServiceSpec) -> bool {
+    let (targets, others) = fault.action.sides().unwrap_or((fault.action.victims(), &[]));
+    let is_service = |target: &Target| match target {
+        Target::Process(process) => *process == service.setup.process,
+        Target::Role(Role::Clients(processes)) => processes.contains(&service.setup.process),
+        Target::Role(_) => false,
+    };
+    targets.iter().chain(others).any(is_service)
+        || matches!(&fault.action, FaultAction::Answer(response) if response.clients.contains(&service.setup.name))
 }
 
-/// Identifies the producer that an event belongs to. Records from different producers in one service have no defined order.
-fn sender(event: &Event) -> ConnectionNumber {
-    let (ProcessId::Client(process), Fact::Client(ClientFact::SendInvoked { send: SendId(send), .. })) =
-        (event.process, &event.fact)
-    else {
-        return ConnectionNumber::default();
-    };
-    ConnectionNumber(u32::from(process) << 8 | (send / SENDS_PER_CLIENT))
+/// Numbers the producers of a run. Records have no defined order across the producers of one service, or across the incarnations of
+/// one producer.
+#[derive(Default)]
+struct Senders {
+    /// The number of each producer that is alive, by process and by the producer's index in its process.
+    alive: BTreeMap<(ProcessId, u32), u32>,
+    count: u32,
+}
+
+impl Senders {
+    /// Returns the producer that an event belongs to.
+    fn of(&mut self, event: &Event) -> ConnectionNumber {
+        match &event.fact {
+            Fact::Client(ClientFact::SendInvoked { send: SendId(send), .. }) => {
+                ConnectionNumber(*self.alive.entry((event.process, send / SENDS_PER_CLIENT)).or_insert_with(|| {
+                    self.count += 1;
+                    self.count
+                }))
+            }
+            Fact::World(WorldFact::ProcessStarted { .. }) => {
+                self.alive.retain(|(process, _), _| *process != event.process);
+                ConnectionNumber::default()
+            }
+            _ => ConnectionNumber::default(),
+        }
+    }
 }
 
 /// Returns the failure for a service that panicked or returned an error. Returning normally is not a failure, because the service
 /// may have finished its work.
-fn failure(ended: &Ended, seed: u64) -> Option<(Failure, FailureKind)> {
+fn failure(ended: &Ended, account: &Account) -> Option<FailureReason> {
     let Ended { service, at, how } = ended;
-    let (kind, detail) = match how {
+    let (kind, summary) = match how {
         ProgramEnd::Returned => return None,
         ProgramEnd::Failed(error) => (FailureKind::ServiceError, format!("`{service}` returned an error at {at}: {error}")),
         ProgramEnd::Panicked(message) => (FailureKind::ServicePanicked, format!("`{service}` panicked at {at}: {message}")),
     };
-    Some((Failure { seed, check: SERVICE, detail }, kind))
+    let step = account.activity.halts.iter().find(|halt| halt.at == *at).map(|halt| halt.step);
+    Some(FailureReason::new(SERVICE, kind, summary).about(service).at(step))
 }
 
 /// Returns a warning if this build lacks a compiler flag that services need for determinism. The warning explains how to add the

@@ -92,6 +92,11 @@ impl World {
         self.faults.effects(&self.slots, self.now)
     }
 
+    /// Returns the scripted faults, including those that were added during the run.
+    pub(crate) fn scripted_faults(&self) -> Vec<crate::scenario::FaultSpec> {
+        self.faults.scripted()
+    }
+
     /// Returns the in-flight messages and their arrival times, in no particular order.
     pub fn in_flight(&self) -> impl Iterator<Item = (Instant, &Flight)> {
         self.queue.in_flight()

@@ -4,15 +4,12 @@ use std::fmt;
 use std::fs;
 use std::ops::Range;
 use std::panic::Location;
-use std::path::Path;
 
 use crate::check::CustomCheck;
 use crate::scenario::Scenario;
-use crate::trace::Trace;
-use crate::trial::Trial;
 use crate::trial::batch::{Batch, Failure, FailureKind, run_seeds};
-use crate::trial::output_folder;
 use crate::trial::shrink::{Tested, shrink_by};
+use crate::trial::{Outcome, Trial, test_output};
 
 /// The total number of events that shrinking may simulate. Simulating this many events takes a few seconds, even in an unoptimized
 /// build.
@@ -88,8 +85,8 @@ impl std::error::Error for TestFailure {}
 /// A function that runs a scenario with a range of seeds.
 pub(super) type Judge<'a> = dyn Fn(&Scenario, Range<u64>) -> Batch + Sync + 'a;
 
-/// A function that runs a scenario with the scenario's own seed and returns the trace.
-type Record<'a> = dyn Fn(&Scenario) -> Option<Trace> + 'a;
+/// A function that runs a scenario with the scenario's own seed and keeps the trace.
+type Record<'a> = dyn Fn(&Scenario) -> Outcome + 'a;
 
 /// The subject of an assertion: Kafka's guarantees, a custom check or a service.
 pub(super) struct Subject<'a> {
@@ -119,12 +116,14 @@ impl Subject<'_> {
             command: None,
         };
         if kind.is_none_or(FailureKind::can_be_rerun) {
-            let small = shrinks.then(|| self.small(scenario, failure, kind)).flatten();
+            let small = (shrinks && !kind.is_some_and(FailureKind::is_mistake_in_test))
+                .then(|| self.small(scenario, failure, kind))
+                .flatten();
             details.is_small = small.is_some();
             // The scenario's text alone must reproduce the run. A scenario that cannot be expressed as text is left unchanged.
             let with_seed = || scenario.with_settings_in_text()?.with_seed(details.failure.seed);
             details.scenario = small.or_else(|| with_seed().ok()).unwrap_or(details.scenario);
-            details.command = self.write(&details.scenario, &file_name(&details.failure, Location::caller()));
+            details.command = self.write(&details.scenario, &details.failure, Location::caller());
         }
         Err(TestFailure(Box::new(details)))
     }
@@ -162,31 +161,15 @@ impl Subject<'_> {
 
     /// Writes the scenario to a file, along with a trace if the scenario alone cannot reproduce the run. Returns the command that
     /// replays the run.
-    fn write(&self, scenario: &Scenario, name: &str) -> Option<String> {
-        let folder = output_folder();
-        fs::create_dir_all(&folder).ok()?;
-        let file = folder.join(format!("{name}.toml"));
+    fn write(&self, scenario: &Scenario, failure: &Failure, caller: &Location<'_>) -> Option<String> {
+        let file = test_output::file(caller, failure.check, "toml")?;
         fs::write(&file, &scenario.text).ok()?;
-        let Some(trace) = self.trace else { return Some(watch(&file)) };
-        let file = file.with_extension("trace");
-        trace(scenario)?.write(&file).ok()?;
-        Some(watch(&file))
+        let Some(record) = self.trace else { return Some(test_output::watch_command(&file, None)) };
+        let (file, outcome) = (file.with_extension("trace"), record(scenario));
+        outcome.trace?.write(&file).ok()?;
+        let step = outcome.verdict.failures.iter().find(|reason| reason.check == failure.check).and_then(|reason| reason.step);
+        Some(test_output::watch_command(&file, step))
     }
-}
-
-/// Returns a file name such as `billing-27-each`, built from the test's source file, line and failed check. Running the same test
-/// again overwrites the file.
-fn file_name(failure: &Failure, caller: &Location<'_>) -> String {
-    let source = Path::new(caller.file()).file_stem().unwrap_or_default().to_string_lossy();
-    let name = format!("{source}-{}-{}", caller.line(), failure.check);
-    // The name of a custom check can contain any character.
-    name.chars().map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '-' }).take(100).collect()
-}
-
-fn watch(file: &Path) -> String {
-    let file = file.display().to_string();
-    let is_plain = file.chars().all(|letter| letter.is_alphanumeric() || "/\\:._-+@".contains(letter));
-    if is_plain { format!("tribunal watch {file}") } else { format!("tribunal watch '{}'", file.replace('\'', "'\\''")) }
 }
 
 /// Checks Kafka's guarantees for a range of seeds. The batch also fails if no record was acknowledged or read, because then no

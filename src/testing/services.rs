@@ -64,7 +64,7 @@ impl ServiceTrial {
     #[track_caller]
     fn test(&self, scenario: &Scenario, seeds: Range<u64>, shrinks: bool, judge: &Judge<'_>) -> Result<(), TestFailure> {
         // The scenario behaves differently without the service, so the replay command opens a recorded trace.
-        let trace = |scenario: &Scenario| self.run(scenario, scenario.seed).outcome.trace;
+        let trace = |scenario: &Scenario| self.run(scenario, scenario.seed).outcome;
         Subject { judge, trace: Some(&trace) }.test(scenario, seeds, shrinks)
     }
 }

@@ -4,8 +4,9 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use super::verdict::{Allowance, FailureReason};
 use super::{Outcome, Trial};
-use crate::check::{Account, CheckResult, Counts, KafkaFault, Status};
+use crate::check::{Account, Counts, KafkaFault, Status};
 use crate::marks::{MARKS, Mark};
 use crate::scenario::Scenario;
 use crate::time::Duration;
@@ -13,73 +14,28 @@ use crate::time::Duration;
 #[allow(deprecated, reason = "the deprecated names are still exported")]
 pub use crate::compat::batch::*;
 
+pub use super::verdict::FailureKind;
+
 /// The check name that is reported when a counter does not meet the scenario's expectation.
 pub const COUNTS: &str = "counts";
 
 /// The check that detects every lost acknowledged record, even if no guarantee covers the record.
 const ANY_LOSS: &str = "any-ack-durable";
 
-/// A violation or a counter value that the scenario does not expect.
+/// A reason why one run of a batch did not pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     pub seed: u64,
-    /// The name of the failed check, or [`COUNTS`] for an unexpected counter value.
+    /// The name of the failed check, or one of the [`RULES`](super::verdict::RULES), such as [`COUNTS`].
     pub check: &'static str,
     pub detail: String,
-}
-
-/// Classifies a [`Failure`] without the names and numbers that vary between runs.
-///
-/// Two failures count as the same problem if they have the same [`Failure::check`] and the same kind. [`Batch::kinds`] groups
-/// failures by this rule, and shrinking preserves both values. The wording of [`Failure::detail`] affects neither grouping nor
-/// shrinking.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub enum FailureKind {
-    /// A check was violated. This variant holds the [`ViolationKind`](crate::check::ViolationKind), or the check's name if the
-    /// check has only one kind of violation.
-    Violation(String),
-    /// A counter or a topic's record count differs from its expected value. This variant holds the counter's name, or the topic
-    /// passed to `ServiceTrial::count`.
-    WrongCount(String),
-    /// `ServiceTrial::each` found an input record that has no output record.
-    MissingOutput,
-    /// `ServiceTrial::each` found an input record that has more than one output record.
-    DuplicateOutput,
-    /// `ServiceTrial::each` found an output record that matches no input record.
-    UnexpectedOutput,
-    /// A topic passed to `ServiceTrial::each` or `ServiceTrial::count` does not exist.
-    UnknownTopic,
-    /// A service blocked its thread without yielding to the simulator.
-    ServiceStuck,
-    /// A service panicked.
-    ServicePanicked,
-    /// A service returned an error.
-    ServiceError,
-    /// No run exercised the property under test.
-    NothingTested,
-}
-
-impl FailureKind {
-    /// Returns whether the failing run can be repeated for tracing or shrinking. A stuck service never releases its thread, so each
-    /// repetition would leak another thread.
-    #[cfg(any(feature = "service", feature = "testing"))]
-    pub(crate) fn can_be_rerun(&self) -> bool {
-        !matches!(self, Self::ServiceStuck | Self::NothingTested)
-    }
-}
-
-/// Returns the failure for a violated check, together with its kind.
-pub(crate) fn check_failure(seed: u64, check: &CheckResult) -> (Failure, FailureKind) {
-    let kind = FailureKind::Violation(check.kind.map_or(check.name, |kind| kind.0).to_owned());
-    (Failure { seed, check: check.name, detail: check.detail.clone() }, kind)
 }
 
 /// A run that lost acknowledged records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loss {
     pub seed: u64,
-    /// The number of records affected by the run's first data loss.
+    /// The number of acknowledged records that were lost.
     pub records: u64,
     /// A description of how the first record was lost.
     pub detail: String,
@@ -118,6 +74,8 @@ pub struct Distinct<'a> {
 pub struct Kind<'a> {
     /// The failure whose run has the fewest events and is therefore the easiest to read.
     pub shortest: &'a Failure,
+    /// The kind of the failures, unless they were read from a results file that stores no kinds.
+    pub kind: Option<&'a FailureKind>,
     /// The number of events in the shortest run.
     pub events: u64,
     /// The number of seeds that failed in this way.
@@ -149,6 +107,11 @@ pub struct Batch {
     /// The kinds of the failures, indexed by seed and check name. If a check failed several times for one seed, its failure kinds
     /// are listed in the same order as its entries in `failures`. [`Batch::failures_with_kinds`] pairs each failure with its kind.
     pub failure_kinds: BTreeMap<(u64, &'static str), Vec<FailureKind>>,
+    /// The required parts of the test that runs did not exercise, such as an expected violation, each with its number of runs. A
+    /// finished search turns the parts that no run exercised into failures and clears this map.
+    pub unexercised: BTreeMap<(&'static str, FailureKind, String), u64>,
+    /// The entries of [`Verdict::not_tested`](crate::Verdict::not_tested), each with its number of runs.
+    pub not_tested: BTreeMap<String, u64>,
     /// The runs that lost an acknowledged record but still passed, sorted by seed. A loss is not a failure if the configuration
     /// does not guarantee durability or if the scenario expects the loss.
     pub losses: Vec<Loss>,
@@ -174,11 +137,6 @@ pub struct Batch {
     pub counts: Counts,
 }
 
-/// Returns whether the run exercised the custom check. The result of the custom check is the last entry in `outcome.checks`.
-pub(crate) fn has_own_case(outcome: &Outcome) -> bool {
-    outcome.checks.last().is_some_and(|own| own.status != Status::NotExercised)
-}
-
 /// Runs a scenario with every seed in `seeds`, using all cores, and returns the combined results. Use [`run`](super::run) to
 /// reproduce a single run.
 #[must_use]
@@ -188,23 +146,20 @@ pub fn run_seeds(scenario: &Scenario, seeds: Range<u64>) -> Batch {
 
 impl Batch {
     /// Creates a batch that contains the results of one run.
-    pub(super) fn of(scenario: &Scenario, outcome: &Outcome) -> Self {
-        let Outcome { seed, .. } = *outcome;
-        let found: Vec<_> = super::failures(scenario, &outcome.checks).collect();
-        let is_failure = |name| found.iter().any(|check| check.name == name);
-        let lost = outcome.checks.iter().filter(|check| check.name == ANY_LOSS && check.status == Status::Violated);
-        let lost = lost.filter(|check| !is_failure(check.name));
-        let losses = lost.map(|check| Loss { seed, records: outcome.lost_records, detail: check.detail.clone() }).collect();
-        let violations = found.iter().map(|check| check_failure(seed, check));
-        let miscounts = super::unmet_counts(scenario, &outcome.counts)
-            .map(|(name, detail)| (Failure { seed, check: COUNTS, detail }, FailureKind::WrongCount(name.to_owned())));
-        let failures: Vec<_> = violations.chain(miscounts).collect();
+    pub(crate) fn of(outcome: &Outcome) -> Self {
+        let Outcome { seed, verdict, .. } = outcome;
+        let seed = *seed;
+        let (untested, failures): (Vec<_>, Vec<_>) = verdict.failures.iter().partition(|failure| failure.depends_on_seed);
+        let is_loss_failure = |failure: &&FailureReason| failure.check == ANY_LOSS || failure.allowance() == Some(Allowance::Lost);
+        let has_loss = verdict.lost_records > 0 && !failures.iter().any(is_loss_failure);
+        let losses =
+            has_loss.then(|| Loss { seed, records: verdict.lost_records, detail: describe_loss(outcome) }).into_iter().collect();
         let disks = outcome.summary.faults.iter().filter(|fault| fault.effect.was_spared).count() as u64;
         let is_spared = disks > 0;
         let known: BTreeSet<_> = outcome.checks.iter().filter_map(|check| check.known).collect();
         let Counts { failed, unknown, failed_calls, dropped_by_aborts, .. } = outcome.counts;
         let is_refusing = failed - dropped_by_aborts + unknown + failed_calls > 0;
-        let (stored, read) = (outcome.stored_again, outcome.account.as_ref().map_or(0, Account::read_again));
+        let (stored, read) = (verdict.duplicate_records, outcome.account.as_ref().map_or(0, Account::read_again));
         let longest = outcome.account.as_ref().and_then(Account::longest_wait);
         let mut batch = Self {
             seeds: 1,
@@ -213,6 +168,8 @@ impl Batch {
             lengths: failures.first().map(|_| (seed, outcome.summary.events)).into_iter().collect(),
             failures: Vec::new(),
             failure_kinds: BTreeMap::new(),
+            unexercised: untested.iter().map(|it| ((it.check, it.kind.clone(), it.detail.clone()), 1)).collect(),
+            not_tested: verdict.not_tested.iter().map(|text| (text.clone(), 1)).collect(),
             losses,
             refusing: is_refusing.then_some(seed).into_iter().collect(),
             repeats: (stored + read > 0).then_some(Repeats { seed, stored, read }).into_iter().collect(),
@@ -224,7 +181,9 @@ impl Batch {
             turns: outcome.summary.turns,
             counts: outcome.counts,
         };
-        failures.into_iter().for_each(|(failure, kind)| batch.add_failure(failure, kind));
+        for FailureReason { check, kind, detail, .. } in failures {
+            batch.add_failure(Failure { seed, check, detail: detail.clone() }, kind.clone());
+        }
         batch
     }
 
@@ -252,6 +211,8 @@ impl Batch {
             failed,
             failures,
             failure_kinds,
+            unexercised,
+            not_tested,
             losses,
             refusing,
             repeats,
@@ -271,6 +232,8 @@ impl Batch {
         for (key, kinds) in &other.failure_kinds {
             failure_kinds.entry(*key).or_default().extend(kinds.iter().cloned());
         }
+        other.unexercised.iter().for_each(|(part, runs)| *unexercised.entry(part.clone()).or_default() += runs);
+        other.not_tested.iter().for_each(|(part, runs)| *not_tested.entry(part.clone()).or_default() += runs);
         losses.extend(other.losses.iter().cloned());
         refusing.extend(&other.refusing);
         repeats.extend(&other.repeats);
@@ -305,7 +268,7 @@ impl Batch {
         let mut kinds: BTreeMap<_, (BTreeSet<u64>, Kind<'_>)> = BTreeMap::new();
         for (failure, failure_kind) in self.failures_with_kinds() {
             let events = self.lengths.get(&failure.seed).copied().unwrap_or(u64::MAX);
-            let new = || (BTreeSet::new(), Kind { shortest: failure, events, count: 0 });
+            let new = || (BTreeSet::new(), Kind { shortest: failure, kind: failure_kind, events, count: 0 });
             let (seeds, kind) = kinds.entry((failure.check, failure_kind)).or_insert_with(new);
             kind.count += usize::from(seeds.insert(failure.seed));
             if events < kind.events {
@@ -317,15 +280,24 @@ impl Batch {
 
     /// Adds a [`FailureKind::NothingTested`] failure, because a check that was never exercised must not count as passed. `reason`
     /// states what did not happen.
+    #[cfg(feature = "testing")]
     pub(crate) fn add_untested(&mut self, first_seed: u64, check: &'static str, reason: &str) {
         let detail = format!("{reason}, so nothing was tested");
         self.add_failure(Failure { seed: first_seed, check, detail }, FailureKind::NothingTested);
         self.failed = self.failed.max(1);
     }
 
-    /// Records a failure because no run exercised the custom check.
-    pub(crate) fn add_unexercised_check(&mut self, first_seed: u64, check: &'static str) {
-        self.add_untested(first_seed, check, "no run exercised this check");
+    /// Removes the parts of the test that some runs did not exercise, and returns a batch with a failure for each part that no run
+    /// exercised. A batch that has other failures may have been stopped early, so it gets no such failure.
+    pub(crate) fn take_untested(&mut self) -> Self {
+        let (mut untested, seed) = (Self::default(), self.done.first().copied().unwrap_or_default());
+        for ((check, kind, detail), runs) in std::mem::take(&mut self.unexercised) {
+            if runs == self.seeds && self.failed == 0 {
+                untested.add_failure(Failure { seed, check, detail }, kind);
+                untested.failed = 1;
+            }
+        }
+        untested
     }
 
     /// Groups the failures by check.
@@ -348,6 +320,13 @@ impl Batch {
         let rate = |count: u64| u64::try_from(u128::from(count) * 1_000_000 / u128::from(wall.0.max(1))).unwrap_or(u64::MAX);
         (rate(self.events), rate(self.turns))
     }
+}
+
+/// Describes how a run lost its first acknowledged record.
+fn describe_loss(outcome: &Outcome) -> String {
+    let violation = outcome.check(ANY_LOSS).filter(|check| check.status == Status::Violated).map(|check| &check.detail);
+    let mut lost = outcome.account.iter().flat_map(|account| &account.producers).flat_map(|producer| &producer.lost);
+    violation.or_else(|| lost.next().map(|lost| &lost.why)).cloned().unwrap_or_default()
 }
 
 /// Updates a map entry by keeping the lower of the two seeds and adding the run counts.

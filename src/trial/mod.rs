@@ -6,7 +6,7 @@
 //! |---|---|
 //! | [`batch`] | aggregates the results of many runs |
 //! | [`explore`] | distributes seeds across all cores |
-//! | [`verdict`] | describes the result of a run |
+//! | [`verdict`] | decides whether a run passed |
 //! | [`remedy`] | finds settings that would have prevented a loss |
 //! | [`shrink`] | reduces a failing scenario to a minimal example |
 //! | [`doom`] | finds the point at which a failure became inevitable |
@@ -18,10 +18,11 @@ pub mod explore;
 mod options;
 pub mod remedy;
 pub mod shrink;
+#[cfg(any(feature = "service", feature = "testing"))]
+pub(crate) mod test_output;
 pub mod verdict;
 pub mod what_if;
 
-use std::collections::BTreeSet;
 use std::panic::Location;
 
 use crate::check::{Account, CheckResult, Checks, Counts, CustomCheck, IdleTime, Status, ViolationKind, Watched};
@@ -29,7 +30,8 @@ use crate::event::Event;
 use crate::marks::Mark;
 use crate::scenario::{Expectation, Scenario};
 use crate::sim::host::{self, RunOptions, RunSummary};
-use crate::trace::{Names, Trace};
+use crate::trace::Trace;
+use verdict::{RunEvidence, ServiceCode, Verdict};
 
 #[allow(deprecated, reason = "the deprecated names are still exported")]
 pub use crate::compat::trial::*;
@@ -60,14 +62,15 @@ pub struct Outcome {
     /// The scenario, if the trace was kept and the scenario alone reproduces the run. [`Outcome::verdict`] reruns this scenario
     /// with other settings.
     pub scenario: Option<Box<Scenario>>,
-    /// Whether the run met the scenario's expectation, or `None` if the scenario has no expectation for these settings.
+    /// Whether the run passed and why, and what it did not test.
+    pub verdict: Verdict,
+    /// Whether the run passed, or `None` if there is no verdict. See [`Verdict::met`].
     pub met: Option<bool>,
     /// The coverage points that the run reached. Coverage is collected only for runs that are part of a [`batch`].
     pub marks: Vec<&'static Mark>,
     /// One message for each counter that does not meet the expectation.
     pub miscounts: Vec<String>,
-    /// Warnings about the run. Examples include faults that had no effect, pinned choices that were never used, and checks that are
-    /// at risk of failing.
+    /// The verdict's warnings, followed by one warning for each failure that is not binding.
     pub warnings: Vec<String>,
 }
 
@@ -128,10 +131,12 @@ pub fn run(scenario: &Scenario, seed: u64) -> Outcome {
 fn judged(
     scenario: &Scenario,
     run: &RunOptions,
-    mut checks: Checks,
     own: Option<&mut dyn CustomCheck>,
     record: &mut dyn FnMut(&Event, &'static Location<'static>),
 ) -> Outcome {
+    let drawn = scenario.drawn(run.seed);
+    let mut checks = Checks::new(drawn.promises());
+    checks.keep_account();
     let mut own = own.map(Watched::new);
     let mut observe = |event: &Event, source: &'static Location<'static>| {
         record(event, source);
@@ -141,38 +146,68 @@ fn judged(
         }
     };
     let summary = host::run(scenario, run, &mut observe);
-    let (counts, idle_times, account) = (*checks.counts(), checks.idle_times(), checks.account());
-    let (lost_records, stored_again) = (checks.lost_records(), checks.stored_again());
-    let missing = missing_topics(scenario, checks.names());
-    let own = own.map(|own| own.finish(&checks));
-    let mut checks = checks.finish();
-    checks.extend(own);
-    let met = judge(scenario, &checks, &counts);
-    let miscounts = miscounts(scenario, &counts);
-    let mut warnings = warnings(scenario, &summary, &checks);
-    warnings.extend(missing);
-    warnings.extend(verdict::unjudged_warning(met, &checks));
-    Outcome {
-        seed: run.seed,
-        summary,
-        hash: 0,
-        checks,
-        counts,
-        lost_records,
-        stored_again,
-        idle_times,
-        account,
-        trace: None,
-        scenario: None,
-        met,
-        marks: Vec::new(),
-        miscounts,
-        warnings,
+    let (own, account) = (own.map(|own| own.finish(&checks)), checks.account().unwrap_or_default());
+    Outcome::of_checks(&drawn, (run.seed, summary), (checks, own, account), ServiceCode::Provided(&[]))
+}
+
+impl Outcome {
+    /// Finishes the checks of a run and evaluates its verdict. The outcome has neither a hash nor a trace.
+    pub(crate) fn of_checks(
+        scenario: &Scenario,
+        (seed, summary): (u64, RunSummary),
+        (checks, own, account): (Checks, Option<CheckResult>, Account),
+        services: ServiceCode<'_>,
+    ) -> Self {
+        let (counts, idle_times, names) = (*checks.counts(), checks.idle_times(), checks.names().clone());
+        let (lost_records, stored_again) = (checks.lost_records(), checks.stored_again());
+        let mut checks = checks.finish();
+        checks.extend(own);
+        let evidence = RunEvidence {
+            scenario,
+            checks: &checks,
+            counts: &counts,
+            account: &account,
+            names: &names,
+            summary: Some(&summary),
+            services,
+        };
+        let verdict = Verdict::of_run(&evidence);
+        let outcome = Self {
+            seed,
+            summary,
+            hash: 0,
+            checks,
+            counts,
+            lost_records,
+            stored_again,
+            idle_times,
+            account: Some(account),
+            trace: None,
+            scenario: None,
+            verdict: Verdict::default(),
+            met: None,
+            marks: Vec::new(),
+            miscounts: miscounts(scenario, &counts),
+            warnings: Vec::new(),
+        };
+        outcome.with_verdict(verdict)
+    }
+
+    /// Sets the verdict and the fields that repeat parts of it.
+    pub(crate) fn with_verdict(self, verdict: Verdict) -> Self {
+        let not_binding = verdict.failures.iter().filter(|failure| !failure.is_binding);
+        let not_binding = not_binding.map(|failure| {
+            format!(
+                "{}, but the scenario declares no expected result, so this counts as a failure only with --strict",
+                failure.summary
+            )
+        });
+        Self { met: verdict.met(), warnings: verdict.warnings.iter().cloned().chain(not_binding).collect(), verdict, ..self }
     }
 }
 
 /// Returns whether the check results and counters meet the scenario's expectation, or `None` if the scenario has no expectation for
-/// its current settings.
+/// its current settings. This function compares only the checks and counters. Use [`Verdict::of_run`] to apply all rules.
 #[must_use]
 pub fn judge(scenario: &Scenario, checks: &[CheckResult], counts: &Counts) -> Option<bool> {
     scenario.expectation().map(|expectation| is_met(expectation, checks) && miscounts(scenario, counts).is_empty())
@@ -181,14 +216,7 @@ pub fn judge(scenario: &Scenario, checks: &[CheckResult], counts: &Counts) -> Op
 /// Returns a message such as `elections is 3, expected <= 2` for each counter that does not meet the expectation.
 #[must_use]
 pub fn miscounts(scenario: &Scenario, counts: &Counts) -> Vec<String> {
-    unmet_counts(scenario, counts).map(|(_, detail)| detail).collect()
-}
-
-/// Returns the name and a description of each counter in `counts` that does not meet the expectation.
-fn unmet_counts<'a>(scenario: &'a Scenario, counts: &'a Counts) -> impl Iterator<Item = (&'a str, String)> {
-    let expected = scenario.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
-    let unmet = expected.iter().filter(|count| !count.is_met(counts));
-    unmet.map(|count| (count.count.as_str(), format!("{} is {}, expected {}", count.count, count.actual(counts), count.wanted())))
+    verdict::unmet_counts(scenario, counts).map(|(_, detail)| detail).collect()
 }
 
 /// Returns the violations that the scenario does not expect. `tribunal explore` counts any run with such a violation as failed.
@@ -207,52 +235,4 @@ fn is_met(expectation: &Expectation, checks: &[CheckResult]) -> bool {
 
 fn is_violated(check: &CheckResult) -> bool {
     check.status == Status::Violated
-}
-
-/// Returns the directory for test output files. The directory is inside cargo's target directory, so `cargo clean` removes the
-/// files.
-#[cfg(any(feature = "service", feature = "testing"))]
-pub(crate) fn output_folder() -> std::path::PathBuf {
-    let program = std::env::current_exe().unwrap_or_default();
-    let target = program.ancestors().find(|folder| folder.join("CACHEDIR.TAG").exists());
-    target.map_or_else(std::env::temp_dir, Into::into).join("tribunal")
-}
-
-/// Returns a warning for each of the scenario's topics that was never created.
-fn missing_topics(scenario: &Scenario, names: &Names) -> Vec<String> {
-    let created: BTreeSet<&str> = names.topics().map(|(_, name)| name).collect();
-    let missing = scenario.topics.iter().filter(|topic| !created.contains(topic.name.as_str()));
-    missing
-        .map(|topic| {
-            format!("topic `{}` was never created, because the CreateTopics request was rejected or timed out", topic.name)
-        })
-        .collect()
-}
-
-fn warnings(scenario: &Scenario, summary: &RunSummary, checks: &[CheckResult]) -> Vec<String> {
-    let mut warnings = Vec::new();
-    // A scripted fault that has no effect is probably an error in the scenario. A random fault needs no warning, because it can
-    // fire when no suitable target exists.
-    for fault in summary.faults.iter().filter(|fault| !fault.is_random && fault.effect.is_nothing()) {
-        warnings.push(format!("this fault had no effect: {}", fault.text));
-    }
-    for pin in &summary.unmet_pins {
-        warnings.push(format!("the run never reached this pinned choice: {}", scenario.pin_text(pin)));
-    }
-    for check in checks.iter().filter(|check| check.decides && check.status == Status::AtRisk) {
-        warnings.push(format!("{} is at risk at the end of the run: {}", check.name, check.detail));
-    }
-    let known = checks.iter().filter(|check| check.status == Status::NotPromised).filter_map(|check| Some((check.known?, check)));
-    warnings.extend(known.map(|(fault, check)| format!("{fault} (detected by {})", check.name)));
-    for service in &scenario.services {
-        warnings.push(format!(
-            "service `{}` does nothing in this run, because only a Rust test can provide a service's code",
-            service.setup.name
-        ));
-    }
-    warnings.extend(scenario.notes.iter().cloned());
-    for key in &scenario.no_effect {
-        warnings.push(format!("this Kafka setting has no effect in the simulator: {key}"));
-    }
-    warnings
 }

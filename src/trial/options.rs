@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::ops::{ControlFlow, Range};
 
-use super::batch::{Batch, has_own_case};
-use super::explore::{Plan, explore};
+use super::batch::Batch;
+use super::explore::{Plan, Shard, explore};
 use super::{Outcome, judged};
-use crate::check::{Checks, CustomCheck};
+use crate::check::CustomCheck;
 use crate::marks::Marks;
 use crate::scenario::Scenario;
 use crate::sim::host::{HostKind, RunOptions};
@@ -51,8 +51,7 @@ impl<'a> Trial<'a> {
         Self { keeps_trace, ..self }
     }
 
-    /// Adds a [client summary](crate::check::Account) to the outcome. Collecting each client's results takes additional time and
-    /// memory.
+    /// Adds a [client summary](crate::check::Account) to the outcome.
     pub fn with_client_summary(self) -> Self {
         Self { keeps_account: true, ..self }
     }
@@ -121,10 +120,10 @@ impl<'a> Trial<'a> {
     /// Like [`Trial::run`], but uses a custom check instance that the caller provides.
     pub(crate) fn run_checked(&self, seed: u64, own: Option<&mut dyn CustomCheck>) -> Outcome {
         let mut recorder = Recorder::new(self.keeps_trace);
-        let checks = self.checks(seed, self.keeps_account);
-        let outcome = judged(self.scenario, &self.options(seed), checks, own, &mut |event, source| recorder.observe(event, source));
+        let outcome = judged(self.scenario, &self.options(seed), own, &mut |event, source| recorder.observe(event, source));
         Outcome {
             hash: recorder.hash(),
+            account: outcome.account.filter(|_| self.keeps_account),
             trace: self.keeps_trace.then(|| recorder.into_trace()),
             scenario: self.keeps_trace.then(|| Box::new(self.scenario.clone())),
             ..outcome
@@ -147,19 +146,21 @@ impl<'a> Trial<'a> {
         done: &BTreeSet<u64>,
         after_each: &mut dyn FnMut(&Batch, &Batch) -> ControlFlow<()>,
     ) -> Batch {
-        let (mut batch, mut has_own_cases) = (Batch::default(), false);
+        let mut batch = Batch::default();
         let one = |seed| (!done.contains(&seed)).then(|| self.run_one_of_many(seed));
         explore(plan, one, |_, outcome| {
             let Some(outcome) = outcome else { return ControlFlow::Continue(()) };
-            has_own_cases |= has_own_case(&outcome);
-            let last = Batch::of(self.scenario, &outcome);
+            let last = Batch::of(&outcome);
             batch.add(&last);
             after_each(&batch, &last)
         });
-        batch.sort();
-        if let Some(new_check) = self.new_check.as_ref().filter(|_| batch.seeds > 0 && !has_own_cases) {
-            batch.add_unexercised_check(plan.seeds.start, new_check().name());
+        // Other shards and earlier runs of a resumed search may have exercised what these runs did not.
+        let untested = batch.take_untested();
+        if untested.failed > 0 && done.is_empty() && plan.shard == Shard::WHOLE {
+            batch.add(&untested);
+            let _ = after_each(&batch, &untested);
         }
+        batch.sort();
         batch
     }
 
@@ -169,20 +170,11 @@ impl<'a> Trial<'a> {
         let mut own = self.new_check.as_ref().map(|new_check| new_check());
         let own = own.as_deref_mut().map(|own| own as &mut dyn CustomCheck);
         let mut marks = Marks::default();
-        let outcome =
-            judged(self.scenario, &self.options(seed), self.checks(seed, true), own, &mut |event, _| marks.observe(event));
+        let outcome = judged(self.scenario, &self.options(seed), own, &mut |event, _| marks.observe(event));
         Outcome { marks: marks.reached().collect(), ..outcome }
     }
 
     fn options(&self, seed: u64) -> RunOptions {
         RunOptions { host: self.host, ..RunOptions::of(seed) }
-    }
-
-    fn checks(&self, seed: u64, keeps_account: bool) -> Checks {
-        let mut checks = Checks::new(self.scenario.drawn(seed).promises());
-        if keeps_account {
-            checks.keep_account();
-        }
-        checks
     }
 }

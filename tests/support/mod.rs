@@ -1,5 +1,5 @@
 //! Shared helpers for the state machine tests, such as an in-memory disk and a `Context` that uses that disk. The tests of the
-//! `tribunal` binary also use the `traces` module.
+//! `tribunal` binary also use the `traces` and `verdict_rules` modules.
 
 #![allow(clippy::new_without_default, reason = "a test says what it begins with")]
 
@@ -12,6 +12,7 @@ mod laws;
 pub mod quorum;
 mod server;
 pub mod traces;
+pub mod verdict_rules;
 
 pub use bench::Bench;
 pub use cluster::{Answer, Cluster, Letter};

@@ -9,6 +9,10 @@ mod former_names;
 mod mistakes;
 mod repeats;
 mod testing;
+#[path = "../../../tests/support/verdict_rules.rs"]
+#[allow(dead_code, reason = "the other front ends are tested with the `tribunal` binary")]
+mod verdict_rules;
+mod verdicts;
 
 use std::ops::Range;
 

@@ -266,6 +266,7 @@ impl Host {
                     if let Some(sends) = pending.sends.take() {
                         sends.answered(&response, connection.client, world);
                     }
+                    self.recording.fetched(&response, connection.client, &connection.client_id, world);
                     pending.responses.push(response);
                     pending.missing = pending.missing.saturating_sub(1);
                     if pending.missing > 0 {
@@ -351,7 +352,7 @@ impl Host {
         if connection.number.is_none() {
             let number = world.connect(*process, ProcessId::Broker(connection.broker));
             connection.number = Some(number);
-            connection.client = *process;
+            (connection.client, connection.client_id) = (*process, client.clone().into());
             self.numbers.insert(number, token);
             connection.introduce(&self.security, world);
         }

@@ -54,9 +54,9 @@ impl Checks {
     /// Returns the client summary so far, or `None` if no summary is being collected.
     #[must_use]
     pub fn account(&self) -> Option<Account> {
-        let report = self.account.as_ref().map(|account| account.report(&self.state.ledger, &self.state.names));
+        let report = self.account.as_ref().map(|account| account.report(&self.state));
         let leaderless = self.state.counts.leaderless_us.saturating_sub(self.state.quorum_time.starting_us);
-        report.map(|account| Account { without_quorum: Duration(leaderless), ..account })
+        report.map(|account| Account { without_quorum: Duration(leaderless), duplicates: self.stored_again(), ..account })
     }
 
     /// Returns the topic and client names that have appeared in events so far.
@@ -120,7 +120,7 @@ impl Checks {
         }
         self.judge(event);
         if let Some(account) = &mut self.account {
-            account.observe(event, &self.state.ledger, sender);
+            account.observe(event, &self.state, sender);
         }
     }
 

@@ -137,6 +137,11 @@ facts! {
         /// A service running inside the simulation logged a line.
         [533] ServiceLogged { line: Arc<String> }
             Change "logs: {line}"
+        /// An external consumer with the given `client.id` received the record batches at the offsets `from..to`. Tribunal cannot
+        /// see when the consumer returns these records to its application.
+        [534] RecordsFetched { partition: TopicPartition, from: Offset, to: Offset, client: Arc<String> }
+            Received "fetches {offsets} of {partition}" (offsets = records(*from, to.previous().unwrap_or(*from)))
+            beat(false)
     }
 }
 

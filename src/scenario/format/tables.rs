@@ -21,6 +21,8 @@ const TIMES: Shape = Shape::Pair(&Shape::Time);
 pub(in crate::scenario) const EDITION_MAX: i64 = 2;
 const COUNTS: &str = "The expected counts, such as { elections = \"<= 2\" }.";
 const CHECK_NAMES: Shape = Shape::List(&Shape::Words(CHECKS));
+const ALLOWANCES: Shape = Shape::List(&Shape::Words(&crate::scenario::Allowance::NAMES));
+const ALLOW: &str = "The kinds of problems that do not fail the run.";
 const HOLDS: &str = "The checks that must pass even though the settings do not guarantee them.";
 
 pub(in crate::scenario) const VARY: TableSpec = TableSpec {
@@ -245,6 +247,7 @@ pub(in crate::scenario) const EXPECT: TableSpec = TableSpec {
         may("may-violate", CHECK_NAMES, "The checks that are allowed to be violated."),
         may("holds", CHECK_NAMES, HOLDS),
         may("counts", Shape::Counts, COUNTS),
+        may("allow", ALLOWANCES, ALLOW),
     ],
 };
 
@@ -258,5 +261,6 @@ pub(in crate::scenario) const RULE: TableSpec = TableSpec {
         may("may-violate", CHECK_NAMES, "The checks that are allowed to be violated."),
         may("holds", CHECK_NAMES, HOLDS),
         may("counts", Shape::Counts, COUNTS),
+        may("allow", ALLOWANCES, ALLOW),
     ],
 };

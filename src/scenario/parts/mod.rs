@@ -1,5 +1,6 @@
 //! The data types of a parsed scenario, and the logic that determines when its faults fire and which guarantees the checks enforce.
 
+pub(super) mod allowance;
 pub(super) mod answer_model;
 pub(super) mod fault_model;
 pub(super) mod geography;

@@ -12,6 +12,7 @@ use crate::event::TransactionCall;
 use crate::ids::ProcessId;
 use crate::protocol::NewTopic;
 use crate::replica::Rules;
+use crate::scenario::parts::allowance::Allowance;
 use crate::scenario::parts::fault_model::{Chaos, FaultSpec};
 use crate::scenario::parts::geography::Geography;
 use crate::scenario::parts::guide_model::MomentSpec;
@@ -295,6 +296,10 @@ pub struct Expectation {
     /// The checks that must pass, even if a check is only advisory or the configuration does not guarantee the checked property.
     pub holds: Vec<String>,
     pub counts: Vec<CountSpec>,
+    /// The kinds of problems that do not fail the run.
+    pub allow: Vec<Allowance>,
+    /// Whether the file states this expectation. The value is false only if the file has no `[expect]` table.
+    pub is_stated: bool,
 }
 
 /// The expected value of a counter.

@@ -6,6 +6,7 @@ use crate::scenario::changes::settings::Given;
 use crate::scenario::error::Read;
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::tables::{EXPECT, RULE};
+use crate::scenario::parts::allowance::Allowance;
 use crate::scenario::parts::model::{Expectation, RuleBlock, Scenario};
 use crate::scenario::reader::counts::counts;
 
@@ -110,5 +111,6 @@ fn names(table: &ReadTable<'_>) -> Read<Expectation> {
     }
     let texts = |items: Vec<KeyItem<'_>>| items.iter().map(|item| item.written().to_owned()).collect();
     let (violated, may_violate, holds) = (texts(violated), texts(may_violate), texts(holds));
-    Ok(Expectation { violated, may_violate, holds, counts: counts(table)? })
+    let allow = list("allow")?.iter().filter_map(|item| Allowance::from_name(item.written())).collect();
+    Ok(Expectation { violated, may_violate, holds, counts: counts(table)?, allow, is_stated: true })
 }

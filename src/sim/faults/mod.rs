@@ -132,6 +132,10 @@ impl Faults {
         self.iter().any(|(record, _)| !record.is_over && keeps_down(&record.spec.action) && record.victims.contains(&instance))
     }
 
+    pub(super) fn scripted(&self) -> Vec<FaultSpec> {
+        self.scripted.iter().map(|record| FaultSpec::clone(&record.spec)).collect()
+    }
+
     /// Returns the random faults that were injected, in order.
     pub(super) fn random_struck(&self) -> Vec<FaultSpec> {
         self.random.iter().filter(|record| record.struck.is_some()).map(|record| FaultSpec::clone(&record.spec)).collect()

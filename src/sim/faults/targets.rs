@@ -106,7 +106,7 @@ impl Targets<'_> {
 
 impl FaultAction {
     /// Returns the `from` and `to` targets of a link fault.
-    fn sides(&self) -> Option<(&[Target], &[Target])> {
+    pub(crate) fn sides(&self) -> Option<(&[Target], &[Target])> {
         match self {
             Self::Cut { from, to, .. }
             | Self::Loss { from, to, .. }
@@ -119,7 +119,7 @@ impl FaultAction {
     }
 
     /// Returns the targets whose processes this action affects directly. The list is empty for a link fault.
-    pub(super) fn victims(&self) -> &[Target] {
+    pub(crate) fn victims(&self) -> &[Target] {
         match self {
             Self::Crash { targets, .. }
             | Self::ShutDown { targets }

@@ -3,14 +3,14 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use tribunal::check::{Checks, Status};
+use tribunal::Verdict;
 use tribunal::event::counted;
 use tribunal::history::JudgeOptions;
-use tribunal::trial;
+use tribunal::live::replay::is_session_file;
 
 use super::problem::Problem;
 use super::source;
-use super::{ExitVerdict, history, json, output};
+use super::{ExitVerdict, history, json, output, replay, verdict};
 
 /// Check a saved trace or a history from Jepsen's Kafka tests.
 #[derive(Args, Debug)]
@@ -37,41 +37,30 @@ impl CheckTrace {
                 "the name of a history file must end in .edn",
             ));
         }
-        let trace = source::read_trace(&self.trace)?;
-        let scenario = source::scenario_of(&trace)?;
-        let mut checks = Checks::new(scenario.drawn(trace.run().map_or(scenario.seed, |run| run.seed)).promises());
-        checks.keep_account();
-        for event in &trace.events {
-            checks.observe(event);
-        }
-        let (counts, account) = (*checks.counts(), checks.account().unwrap_or_default());
-        let results = checks.finish();
-        let met = trial::judge(&scenario, &results, &counts);
-        if self.json {
-            output::line(
-                &json::of_trace(&trace, &json::TraceJudgement { scenario: &scenario, checks: &results, met, account: &account })
-                    .to_string(),
-            )?;
+        let (trace, divergence) = if is_session_file(&self.trace) {
+            let (_, replay, extent) = replay::run(&self.trace)?;
+            (replay.trace, replay.difference.map(|step| (step, extent)))
         } else {
-            for check in &results {
-                let at = check.step.map(|step| format!(" at step {}", step.0)).unwrap_or_default();
-                output::line(&format!("{:<14} {}{at} {}", check.status.label(), check.name, check.detail))?;
-            }
-            for miscount in trial::miscounts(&scenario, &counts) {
-                output::line(&format!("{:<14} counts {miscount}", Status::Violated.label()))?;
-            }
-            let violated = results.iter().filter(|check| check.status == Status::Violated).count();
-            let judged = match met {
-                Some(true) => "PASSED",
-                Some(false) => "FAILED",
-                None => "NO VERDICT",
-            };
-            output::line(&account.to_string())?;
-            let lost = trial::verdict::lost_records(&account).map(|lost| format!("; {lost}")).unwrap_or_default();
-            let violated = if violated == 0 { "no check".to_owned() } else { counted(violated, "check") };
-            let events = counted(trace.events.len(), "event");
-            output::line(&format!("{judged}: {} violated {violated} in {events}{lost}", scenario.name))?;
+            (source::read_trace(&self.trace)?, None)
+        };
+        let scenario = source::scenario_of(&trace)?;
+        let (mut verdict, checks, account) = Verdict::of_trace(&scenario, &trace);
+        if let Some((step, extent)) = divergence {
+            verdict.add_divergence_of_checked(step, (extent.replayed_events, extent.recorded_events), extent.is_complete());
         }
-        Ok(if met == Some(false) { ExitVerdict::NotMet } else { ExitVerdict::Met })
+        if self.json {
+            let judgement = json::TraceJudgement { scenario: &scenario, checks: &checks, verdict: &verdict, account: &account };
+            output::line(&json::of_trace(&trace, &judgement).to_string())?;
+            return Ok((&verdict).into());
+        }
+        verdict::print_problems(&verdict)?;
+        for check in &checks {
+            let at = check.step.map(|step| format!(" at step {}", step.0)).unwrap_or_default();
+            output::line(&format!("{:<14} {}{at} {}", check.status.label(), check.name, output::in_line(&check.detail)))?;
+        }
+        output::line(&account.to_string())?;
+        verdict::print_notes(&verdict)?;
+        output::line(&format!("{} ({})", verdict.conclusion(), counted(trace.events.len(), "event")))?;
+        Ok((&verdict).into())
     }
 }

@@ -5,6 +5,7 @@ use std::fs::File;
 use std::path::Path;
 
 use serde_json::{Value, json};
+use tribunal::Verdict;
 use tribunal::check::Promises;
 use tribunal::event::Event;
 use tribunal::event::counted;
@@ -40,13 +41,12 @@ pub(crate) fn check(path: &Path, options: JudgeOptions, as_json: bool) -> Result
     } else {
         print(&history, &judgement, error.as_ref())?;
     }
-    match (error, judgement.validity) {
-        (Some(error), _) => {
+    match error {
+        Some(error) => {
             let help = "only the operations before this line were checked";
             Err(Problem::with_help(format!("{}:{}: {}", path.display(), error.line, error.message), help))
         }
-        (None, Validity::Valid) => Ok(ExitVerdict::Met),
-        (None, Validity::Invalid | Validity::Untested(_)) => Ok(ExitVerdict::NotMet),
+        None => Ok((&Verdict::of_history(&judgement)).into()),
     }
 }
 
@@ -87,8 +87,7 @@ fn print(history: &History, judgement: &Judgement, error: Option<&HistoryError>)
         counts.read,
     );
     output::line(&match judgement.validity {
-        Validity::Valid => format!("PASSED: the history is valid · {facts}"),
-        Validity::Invalid => format!("FAILED: the history is invalid · {facts}"),
+        Validity::Valid | Validity::Invalid => format!("{} · {facts}", Verdict::of_history(judgement).conclusion()),
         Validity::Untested(why) => format!("NOT TESTED: {why} · {facts}"),
     })
 }
@@ -129,6 +128,7 @@ fn of_judgement(path: &Path, judgement: &Judgement, error: Option<&HistoryError>
         },
         "anomalies": anomalies.collect::<Vec<_>>(),
         "untested": judgement.untested,
+        "verdict": super::verdict::json(&Verdict::of_history(judgement)),
         "operations": counts.operations,
         "records": {
             "acknowledged": counts.acknowledged,

@@ -3,13 +3,16 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
-use tribunal::check::account::{Account, Missing, Span};
+use tribunal::Verdict;
+use tribunal::check::account::{Account, Health, Missing, Skipped, Span, TopicLag};
 use tribunal::check::counts::Counts;
 use tribunal::check::{CheckResult, IdleTime};
 use tribunal::error::ErrorCode;
 use tribunal::scenario::Scenario;
 use tribunal::trace::Trace;
 use tribunal::trial::Outcome;
+
+use super::verdict;
 
 pub(crate) fn of_run(scenario: &Scenario, outcome: &Outcome, wall_us: u64) -> Value {
     let faults: Vec<_> =
@@ -24,6 +27,7 @@ pub(crate) fn of_run(scenario: &Scenario, outcome: &Outcome, wall_us: u64) -> Va
         "wall_us": wall_us,
         "hash": format!("{:016x}", outcome.hash),
         "met": outcome.met,
+        "verdict": verdict::json(&outcome.verdict),
         "checks": of_checks(&outcome.checks),
         "faults": faults,
         "warnings": outcome.warnings,
@@ -37,26 +41,26 @@ pub(crate) fn of_run(scenario: &Scenario, outcome: &Outcome, wall_us: u64) -> Va
 pub(crate) struct TraceJudgement<'r> {
     pub(crate) scenario: &'r Scenario,
     pub(crate) checks: &'r [CheckResult],
-    /// Whether the run passed, or `None` if the scenario has no expectation for these settings.
-    pub(crate) met: Option<bool>,
+    pub(crate) verdict: &'r Verdict,
     pub(crate) account: &'r Account,
 }
 
 pub(crate) fn of_trace(trace: &Trace, judgement: &TraceJudgement<'_>) -> Value {
-    let TraceJudgement { scenario, checks, met, account } = *judgement;
+    let TraceJudgement { scenario, checks, verdict, account } = *judgement;
     json!({
         "scenario": scenario.name,
         "seed": trace.run().map(|run| run.seed),
         "version": trace.written_by,
         "events": trace.events.len(),
         "hash": format!("{:016x}", trace.hash),
-        "met": met,
+        "met": verdict.met(),
+        "verdict": verdict::json(verdict),
         "checks": of_checks(checks),
         "clients": of_account(account),
     })
 }
 
-fn of_account(account: &Account) -> Value {
+pub(crate) fn of_account(account: &Account) -> Value {
     let by_code = |codes: &BTreeMap<ErrorCode, u64>| -> Map<String, Value> {
         codes.iter().map(|(code, count)| (code.name().to_owned(), json!(count))).collect()
     };
@@ -70,6 +74,7 @@ fn of_account(account: &Account) -> Value {
             "lost": missing(&producer.lost),
             "failed": by_code(&producer.failed),
             "unknown": by_code(&producer.unknown),
+            "behind_timeouts": by_code(&producer.behind_timeouts),
             "never_stored": producer.never_stored,
             "stored_and_lost": producer.stored_and_lost,
             "stored_late": producer.stored_late,
@@ -88,6 +93,9 @@ fn of_account(account: &Account) -> Value {
             "name": reader.name,
             "is_group": reader.is_group,
             "passed_over": missing(&reader.passed_over),
+            "received": reader.received,
+            "skipped": reader.skipped.iter().map(of_skipped).collect::<Vec<_>>(),
+            "lag": reader.lag.iter().map(of_lag).collect::<Vec<_>>(),
             "unread": reader.unread,
             "read_again": reader.read_again,
             "read_and_lost": reader.read_and_lost,
@@ -124,11 +132,37 @@ fn of_account(account: &Account) -> Value {
     });
     json!({
         "lost_records": account.lost_records(),
+        "duplicates": account.duplicates,
+        "cluster": of_health(&account.health),
         "calls": calls.collect::<Vec<_>>(),
         "without_quorum_us": account.without_quorum.0,
         "producers": producers.collect::<Vec<_>>(),
         "readers": readers.collect::<Vec<_>>(),
         "topics": topics.collect::<Vec<_>>(),
+    })
+}
+
+fn of_skipped(skipped: &Skipped) -> Value {
+    let Skipped { partition, records, first, last, cause, .. } = skipped;
+    json!({ "partition": partition, "records": records, "first_offset": first.0, "last_offset": last.0, "why": cause.text() })
+}
+
+fn of_lag(lag: &TopicLag) -> Value {
+    let TopicLag { topic, longest_wait, until, peak, peak_at } = lag;
+    json!({ "topic": topic, "longest_wait_us": longest_wait.0, "until": until.word(), "peak": peak, "peak_at_us": peak_at.0 })
+}
+
+fn of_health(health: &Health) -> Value {
+    let out_of_sync = health.out_of_sync.iter().map(|replicas| {
+        json!({ "broker": replicas.broker, "partitions": replicas.partitions, "length_us": replicas.length.0, "why": replicas.cause })
+    });
+    let certificates = health.expired_certificates.iter().map(|certificate| {
+        json!({ "holder": certificate.holder, "at_us": certificate.at.0, "rejected_connections": certificate.rejections })
+    });
+    json!({
+        "out_of_sync": out_of_sync.collect::<Vec<_>>(),
+        "leaderless": health.leaderless,
+        "expired_certificates": certificates.collect::<Vec<_>>(),
     })
 }
 

@@ -48,6 +48,7 @@ impl Merge {
         let count: u64 = ranges.iter().map(|[from, to]| to - from).sum();
         let done = batch.done.iter().filter(|seed| ranges.iter().any(|[from, to]| (from..to).contains(seed))).count() as u64;
         let missing = count - done;
+        let verdict = tribunal::Verdict::of_batch(&batch);
         if self.json {
             let more = [
                 ("scenario", json!(head.explore)),
@@ -55,7 +56,7 @@ impl Merge {
                 ("failures", batch.failures.iter().map(|failure| of_failure(failure, &repeat)).collect()),
                 ("missing", json!(missing)),
             ];
-            output::line(&of_batch(&batch, &repeat, more).to_string())?;
+            output::line(&of_batch(&batch, &verdict, &repeat, more).to_string())?;
         } else {
             let report = Report { name: &head.explore, repeat: &repeat, batch: &batch, rates: None, has_marks: self.marks };
             report.print()?;

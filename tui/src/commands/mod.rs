@@ -28,12 +28,14 @@ mod source;
 mod stopwatch;
 mod stories;
 mod test;
+mod verdict;
 mod verify;
 mod watch;
 
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use tribunal::{Verdict, VerdictStatus};
 
 use problem::Problem;
 
@@ -75,6 +77,12 @@ pub(crate) enum ExitVerdict {
     Met,
     /// Exit status 1.
     NotMet,
+}
+
+impl From<&Verdict> for ExitVerdict {
+    fn from(verdict: &Verdict) -> Self {
+        if verdict.status() == VerdictStatus::Failed { Self::NotMet } else { Self::Met }
+    }
 }
 
 pub(crate) fn run() -> ExitCode {

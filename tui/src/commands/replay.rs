@@ -3,13 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use tribunal::Verdict;
 use tribunal::live::Recorded;
 use tribunal::live::replay::{self, SessionError, SessionFile};
 use tribunal::trace::PROGRAM;
 use tribunal::trace::line::line;
 
 use super::problem::Problem;
-use super::{ExitVerdict, output};
+use super::{ExitVerdict, output, source, verdict};
 
 /// Replay a session of `serve` or `test` without its applications. The exit status is 0 if every event matches the recording.
 #[derive(Args, Debug)]
@@ -23,31 +24,33 @@ pub(crate) struct ReplaySession {
 
 impl ReplaySession {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
-        let (session, replay::Replay { trace, difference }) = run(&self.session)?;
+        let (session, replay::Replay { trace, difference }, extent) = run(&self.session)?;
         if let Some(file) = &self.trace {
             trace.write(file).map_err(|error| Problem::new(error.to_string()))?;
         }
-        let Some(step) = difference else {
-            let end = trace.events.last().map(|event| event.at).unwrap_or_default();
-            output::line(&format!(
-                "PASSED: the replay produced the same {} events in {end} of simulated time.",
-                trace.events.len()
-            ))?;
-            return Ok(ExitVerdict::Met);
-        };
-        output::line(&format!("FAILED: the replay differs from the session at step {}. The replay produced this event:", step.0))?;
-        if let Some(event) = trace.event(step) {
+        let (mut verdict, ..) = Verdict::of_trace(&source::scenario_of(&trace)?, &trace);
+        if let Some(step) = difference {
+            verdict.add_divergence(step, extent.replayed_events, extent.recorded_events);
+        }
+        let end = trace.events.last().map(|event| event.at).unwrap_or_default();
+        let verdict =
+            verdict.for_replay(format!("the replay produced the same {} events in {end} of simulated time", trace.events.len()));
+        if let Some(event) = difference.and_then(|step| trace.event(step)) {
+            output::line("The first event that differs from the recording:")?;
             output::line(&format!("  {}", line(event, &trace.names(), &trace.events).trim()))?;
         }
-        if session.written_by != PROGRAM {
+        if difference.is_none() {
+            verdict::print_problems(&verdict)?;
+        } else if session.written_by != PROGRAM {
             output::line(&format!("The session was recorded by Tribunal {}, but this is version {PROGRAM}.", session.written_by))?;
         }
-        Ok(ExitVerdict::NotMet)
+        output::line(&format!("{}.", verdict.conclusion()))?;
+        Ok((&verdict).into())
     }
 }
 
 /// Reads and replays a session file.
-pub(crate) fn run(path: &Path) -> Result<(SessionFile, replay::Replay), Problem> {
+pub(crate) fn run(path: &Path) -> Result<(SessionFile, replay::Replay, replay::ReplayExtent), Problem> {
     let failed = |error| {
         let message = format!("{}: {error}", path.display());
         match error {
@@ -56,8 +59,8 @@ pub(crate) fn run(path: &Path) -> Result<(SessionFile, replay::Replay), Problem>
         }
     };
     let session = SessionFile::read(path).map_err(failed)?;
-    let replay = session.replay().map_err(failed)?;
-    Ok((session, replay))
+    let (replay, extent) = session.replay_with_extent().map_err(failed)?;
+    Ok((session, replay, extent))
 }
 
 /// Returns a message that tells the user where the session was saved.

@@ -12,6 +12,7 @@ use tribunal::scenario::{Expectation, Functions, RuleBlock, Scenario, ScenarioEr
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::{Trace, TraceError};
 use tribunal::trial::explore::{Plan, explore};
+use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason};
 use tribunal::trial::{Outcome, Trial};
 
 use super::answer::StudentAnswer;
@@ -372,7 +373,12 @@ pub(super) fn scenario(goal: &Goal, run: &RunSpec) -> Result<Scenario, ScenarioE
     let is_ours = |text: &str| (0..goal.values.len()).any(|index| text == marker(index));
     scenario.guide.retain(|moment| is_ours(&moment.text));
     // The checks that are listed in the goal are evaluated even if the settings do not guarantee them.
-    let expect = Expectation { violated: goal.violated.clone(), holds: goal.holds.clone(), ..Expectation::default() };
+    let expect = Expectation {
+        violated: goal.violated.clone(),
+        holds: goal.holds.clone(),
+        allow: scenario.expect.allow.clone(),
+        ..Expectation::default()
+    };
     scenario.rules = vec![RuleBlock { name: goal.text.clone(), set: scenario.settings.clone(), expect: expect.clone() }];
     scenario.expect = expect;
     Ok(scenario)
@@ -423,26 +429,36 @@ impl FoundFault<'_> {
 
 /// Returns the first way in which the run fails the goal, if there is one.
 pub(super) fn found<'a>(goal: &'a Goal, scenario: &Scenario, outcome: &Outcome) -> Option<FoundFault<'a>> {
-    let violated = |name: &str| outcome.check(name).filter(|check| check.status == Status::Violated);
-    let untested = |name: &&String| outcome.check(name).is_some_and(|check| check.status == Status::NotExercised);
-    for name in &goal.holds {
-        if let Some(check) = violated(name) {
-            return Some(FoundFault { text: check.detail.clone(), rule: Some(name), where_from: EvidenceSource::Check(name) });
-        }
+    let failures = &outcome.verdict.failures;
+    let failed = |names: &'a [String], is_it: fn(&FailureReason) -> bool| {
+        names.iter().find(|name| failures.iter().any(|failure| failure.check == *name && is_it(failure)))
+    };
+    let detail = |name: &str| outcome.check(name).map_or("", |check| &check.detail);
+    let of_check = |name: &'a String, text| Some(FoundFault { text, rule: Some(name), where_from: EvidenceSource::Check(name) });
+    if let Some(name) = failed(&goal.holds, FailureReason::is_violated_check) {
+        return of_check(name, detail(name).to_owned());
     }
     // A check that was never exercised does not count as passed. For example, with acks=0 no acknowledged record can be lost, but
     // only because no record is ever acknowledged.
-    if let Some(name) = goal.holds.iter().find(untested) {
-        let detail = outcome.check(name).map_or("", |check| &check.detail);
-        let text = format!("this run never exercised the check ({detail})");
-        return Some(FoundFault { text, rule: Some(name), where_from: EvidenceSource::Check(name) });
+    if let Some(name) = failed(&goal.holds, |failure| failure.kind == FailureKind::NothingTested) {
+        return of_check(name, format!("this run never exercised the check ({})", detail(name)));
     }
-    let held = goal.violated.iter().find(|name| violated(name).is_none());
-    if let Some(name) = held {
-        let detail = outcome.check(name).map_or("", |check| &check.detail);
-        let text = format!("this run did not violate the check ({detail})");
-        return Some(FoundFault { text, rule: Some(name), where_from: EvidenceSource::Check(name) });
+    if let Some(name) = failed(&goal.violated, |failure| failure.kind == FailureKind::MissingViolation) {
+        return of_check(name, format!("this run did not violate the check ({})", detail(name)));
     }
+    // A goal states only some of the checks and counts. However, an answer must not protect a guarantee by keeping the faults from
+    // firing, by skipping records or by leaving a partition without a leader.
+    let evasion = || {
+        let is_evasion = |failure: &&FailureReason| {
+            matches!(failure.allowance(), Some(Allowance::Unused | Allowance::Skipped | Allowance::Leaderless))
+        };
+        let failure = failures.iter().find(is_evasion).filter(|_| goal.violated.is_empty())?;
+        Some(FoundFault {
+            text: failure.detail.clone(),
+            rule: None,
+            where_from: EvidenceSource::Value(failure.step.into_iter().collect()),
+        })
+    };
     let disorder = || {
         let trace = outcome.trace.as_ref()?;
         let (key, steps) = goal.keys_in_order.iter().find_map(|key| Some((key, steps::of_disorder(trace, key)?)))?;
@@ -454,6 +470,7 @@ pub(super) fn found<'a>(goal: &'a Goal, scenario: &Scenario, outcome: &Outcome) 
         .or_else(|| orders(goal, outcome))
         .or_else(|| count(goal, outcome))
         .or_else(|| wait(goal, outcome.account.as_ref()?))
+        .or_else(evasion)
 }
 
 fn value<'a>(goal: &Goal, scenario: &Scenario, outcome: &Outcome) -> Option<FoundFault<'a>> {

@@ -3,13 +3,13 @@
 use std::io;
 use std::path::Path;
 
-use tribunal::trial::{self, Trial};
+use tribunal::trial::Trial;
 
 use super::cluster::PromptCluster;
 use super::error::CommandError;
 use crate::files::replace;
 
-/// Saves the session and reports any guarantees that it violates.
+/// Saves the session and reports whether its run would fail.
 pub(super) fn save(cluster: &mut PromptCluster, file: &Path) -> Result<String, CommandError> {
     let name = file.display();
     if let Some(saved) = cluster.live.save_trace(file) {
@@ -29,12 +29,11 @@ pub(super) fn save(cluster: &mut PromptCluster, file: &Path) -> Result<String, C
     let wrong = |error: io::Error| CommandError::invalid(format!("cannot write {name}, so the file is unchanged: {error}"));
     replace(file, &cluster.live.save()).map_err(wrong)?;
     let outcome = Trial::of(&scenario).keep_trace(false).run(scenario.seed);
-    let broken: Vec<&str> = trial::failures(&scenario, &outcome.checks).map(|result| result.name).collect();
     // The file has already been written, so an interrupt during the checks must not be reported as a failure.
     cluster.take_interrupt();
     let saved = format!("Saved the session to {name}. Replay it with `tribunal run {name}` or `tribunal watch {name}`.");
-    if broken.is_empty() {
+    if outcome.verdict.failures.is_empty() {
         return Ok(saved);
     }
-    Ok(format!("{saved}\nnote: the session violates {}, so its run will report FAILED and exit with code 1", broken.join(", ")))
+    Ok(format!("{saved}\nnote: the session's run will report {}", outcome.verdict.conclusion()))
 }

@@ -68,7 +68,7 @@ fn a_lost_answer_makes_a_plain_producer_store_its_record_twice() {
     assert!(status == Some(0), "{verdict}");
     // A fault that targets another client does not fire.
     let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop,client=another"]);
-    assert!(status == Some(1) && verdict.contains("a fault never took effect"), "{verdict}");
+    assert!(status == Some(1) && verdict.contains("matched no request"), "{verdict}");
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn an_answer_is_harmed_for_one_topic_and_the_verdict_is_json() {
     let verdict: serde_json::Value = serde_json::from_str(&verdict).expect("nothing else is printed");
     assert_eq!((status, &verdict["met"], &verdict["doubled"]["orders-0"]), (Some(1), &false.into(), &1.into()));
     let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop,topic=parcels"]);
-    assert!(status == Some(1) && verdict.contains("a fault never took effect"), "{verdict}");
+    assert!(status == Some(1) && verdict.contains("matched no request"), "{verdict}");
     let (status, said) = tribunal_test(&["--response-fault", "Produce=drop,group=packers", "--", "true"]);
     assert!(status == Some(2) && said.contains("Produce requests do not contain a group"), "{said}");
 }

@@ -19,3 +19,4 @@ mod shell_input;
 mod shell_terminal;
 mod terminal_held;
 mod two_clusters;
+mod verdicts;

@@ -126,7 +126,7 @@ impl Client {
         Some(T::read(&mut Reader::new(body.into()), at).expect("it is an answer"))
     }
 
-    fn ask<T: Wire>(&mut self, key: i16, number: i16, flexible: i16, body: &impl Wire) -> Option<T> {
+    pub(super) fn ask<T: Wire>(&mut self, key: i16, number: i16, flexible: i16, body: &impl Wire) -> Option<T> {
         let at = Version { number, is_flexible: number >= flexible };
         self.send(key, at, body);
         self.receive(at, at.is_flexible)
@@ -148,8 +148,9 @@ impl Client {
 
 /// Builds a batch that contains one record with the given value.
 fn batch(value: &[u8]) -> bytes::Bytes {
-    let mut builder = tribunal::record::BatchBuilder::new(tribunal::time::Timestamp::RUN_START);
-    builder.append(tribunal::time::Timestamp::RUN_START, None, Some(value), &[]);
+    let now = tribunal_serve::now();
+    let mut builder = tribunal::record::BatchBuilder::new(now);
+    builder.append(now, None, Some(value), &[]);
     builder.build()
 }
 

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use super::Span;
 use super::queued::QueueTimes;
 use tribunal_model::event::{ConnectionNumber, SentRecord};
-use tribunal_model::ids::{Digest, ProcessId, TopicId, TopicPartition};
+use tribunal_model::ids::{Digest, Offset, ProcessId, Step, TopicId, TopicPartition};
 use tribunal_model::time::{Instant, Timestamp};
 
 #[derive(Clone, Debug, Default)]
@@ -40,6 +40,7 @@ pub(super) struct SentContent {
     /// The number of distinct sends, assuming that a retried record keeps its original timestamp.
     times_by_timestamp: usize,
     is_sent_on_purpose: bool,
+    last_step: Step,
 }
 
 /// A record's position in the send order, and the connection over which the record first arrived.
@@ -84,13 +85,14 @@ impl SendHistory {
     /// the meaning of `leaderless`.
     pub(super) fn begin(
         &mut self,
-        (by, at): (ProcessId, Instant),
+        (by, at, step): (ProcessId, Instant, Step),
         (partition, leaderless): (TopicPartition, Span),
         record: &Arc<SentRecord>,
         connection: ConnectionNumber,
     ) -> Attempt {
         let sender = Sender { by, topic: partition.topic, digest: record.digest };
         let content = self.contents.entry((partition.topic, record.digest)).or_insert_with(|| SentContent::new(record));
+        content.last_step = step;
         let given_up = self.given_up.entry(sender).or_default();
         let at_same_time = |attempt: &Attempt| attempt.of.is_some_and(|(_, timestamp, _)| timestamp == record.timestamp);
         let same = given_up.iter().position(at_same_time);
@@ -134,6 +136,11 @@ impl SendHistory {
         }
     }
 
+    /// Notes that a process has terminated. If its next incarnation sends the same content, that send is not a retry.
+    pub(super) fn end_incarnation(&mut self, process: ProcessId) {
+        self.given_up.retain(|sender, _| sender.by != process);
+    }
+
     pub(super) fn get(&self, topic: TopicId, digest: Digest) -> Option<&SentContent> {
         self.contents.get(&(topic, digest))
     }
@@ -146,13 +153,13 @@ impl SendHistory {
         connection
     }
 
-    /// Returns the number of reordered records. A reordered record is stored after a later send from the same producer. `stored`
-    /// yields the digests of the partition's records in offset order.
-    pub(super) fn disorder(&self, partition: TopicPartition, stored: impl Iterator<Item = Digest>) -> u64 {
+    /// Returns the offsets of the reordered records. A reordered record is stored after a later send from the same producer.
+    /// `stored` yields the partition's records in offset order.
+    pub(super) fn reordered(&self, partition: TopicPartition, stored: impl Iterator<Item = (Offset, Digest)>) -> Vec<Offset> {
         let mut latest: BTreeMap<ConnectionNumber, u64> = BTreeMap::new();
         let mut waiting: BTreeMap<Digest, Vec<(u64, ConnectionNumber)>> = BTreeMap::new();
-        let mut disorder = 0;
-        for digest in stored {
+        let mut reordered = Vec::new();
+        for (offset, digest) in stored {
             let Some(sent) = self.get(partition.topic, digest) else { continue };
             let arrivals = || {
                 let here = sent.arrivals.iter().filter(|arrival| arrival.partition == partition);
@@ -167,16 +174,28 @@ impl SendHistory {
                 latest.insert(producer, number);
             } else if !waiting.is_empty() {
                 waiting.remove(0);
-                disorder += 1;
+                reordered.push(offset);
             }
         }
-        disorder
+        reordered
     }
 }
 
 impl SentContent {
     fn new(record: &Arc<SentRecord>) -> Self {
-        Self { record: Arc::clone(record), arrivals: Vec::new(), times: 0, times_by_timestamp: 0, is_sent_on_purpose: false }
+        Self {
+            record: Arc::clone(record),
+            arrivals: Vec::new(),
+            times: 0,
+            times_by_timestamp: 0,
+            is_sent_on_purpose: false,
+            last_step: Step(0),
+        }
+    }
+
+    /// Returns the step of the latest attempt to send this content.
+    pub(super) fn last_step(&self) -> Step {
+        self.last_step
     }
 
     /// Returns how many times the application sent this content, excluding the producer's retries.
@@ -221,7 +240,7 @@ mod tests {
     fn sent(sends: &[(u64, i64, u32, bool)]) -> SendHistory {
         let mut history = SendHistory::default();
         for (second, (content, at, connection, is_acknowledged)) in (0..).zip(sends) {
-            let sender = (ProcessId::Client(1), Instant(second * 1_000_000));
+            let sender = (ProcessId::Client(1), Instant(second * 1_000_000), Step(0));
             let attempt =
                 history.begin(sender, (partition(0), Span::default()), &record(*content, *at), ConnectionNumber(*connection));
             if !is_acknowledged {
@@ -232,7 +251,7 @@ mod tests {
     }
 
     fn disorder(sends: &SendHistory, stored: &[u64]) -> u64 {
-        sends.disorder(partition(0), stored.iter().copied().map(Digest))
+        sends.reordered(partition(0), (0..).map(Offset).zip(stored.iter().copied().map(Digest))).len() as u64
     }
 
     fn times(sends: &SendHistory, content: u64) -> Option<usize> {
@@ -257,7 +276,7 @@ mod tests {
     #[test]
     fn a_send_takes_from_its_first_attempt_on_also_in_another_partition() {
         let mut history = sent(&[(1, 10, 1, false)]);
-        let sender = (ProcessId::Client(1), Instant(5_000_000));
+        let sender = (ProcessId::Client(1), Instant(5_000_000), Step(0));
         let attempt = history.begin(sender, (partition(3), Span::default()), &record(1, 60), ConnectionNumber(2));
         assert_eq!((attempt.since, attempt.is_first, times(&history, 1)), (Instant(0), false, Some(1)));
     }

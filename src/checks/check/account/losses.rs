@@ -70,6 +70,8 @@ impl Cause {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Lost {
     pub(super) partition: TopicPartition,
+    pub(super) offset: Offset,
+    pub(super) digest: Digest,
     pub(super) producer: ProcessId,
     pub(super) acks: Acks,
     pub(super) cause: Cause,
@@ -253,14 +255,12 @@ impl Losses {
         }
     }
 
-    /// Counts the acknowledged records in the offset range `from..to` that are not lost. Only records that satisfy the predicate
-    /// `counts` are included.
-    pub(super) fn count(&self, partition: TopicPartition, from: Offset, to: Offset, counts: impl Fn(Offset) -> bool) -> u64 {
-        let Some(records) = self.partitions.get(&partition) else { return 0 };
-        let first = records.all.partition_point(|record| record.offset < from);
-        let in_range = records.all.iter().skip(first).take_while(|record| record.offset < to);
-        let is_acknowledged = |record: &&AcknowledgedRecord| record.acks != Acks::None && record.lost.is_none();
-        in_range.filter(is_acknowledged).filter(|record| counts(record.offset)).count() as u64
+    /// Returns the offsets of the acknowledged records in the range `from..to` that are not lost.
+    pub(super) fn offsets(&self, partition: TopicPartition, from: Offset, to: Offset) -> impl Iterator<Item = Offset> {
+        let all = self.partitions.get(&partition).map_or(&[][..], |records| &records.all);
+        let in_range =
+            all.iter().skip(all.partition_point(|record| record.offset < from)).take_while(move |record| record.offset < to);
+        in_range.filter(|record| record.acks != Acks::None && record.lost.is_none()).map(|record| record.offset)
     }
 
     /// Returns the number of acknowledged records, excluding records in deleted topics and records sent with `acks=0`.
@@ -290,6 +290,8 @@ impl Losses {
                 let cause = record.lost.or_else(|| self.gone_for_good(ledger, records, record));
                 lost.extend(cause.map(|cause| Lost {
                     partition: ledger.partition,
+                    offset: record.offset,
+                    digest: record.digest,
                     producer: record.producer,
                     acks: record.acks,
                     cause,

@@ -3,8 +3,8 @@
 //! guarantee applied.
 //!
 //! The summary is computed by folding over events and shares the checks' [`Ledger`], so it works on both live runs and saved
-//! traces. The summary is enabled only by commands that display it ([`super::Checks::keep_account`]), so it does not slow down
-//! `explore`.
+//! traces. Every verdict takes its lost, skipped and duplicated records from this summary. Call
+//! [`super::Checks::keep_account`] to enable the summary.
 //!
 //! Invariant: the cost of processing an event depends only on the records in that event. A whole partition is examined only when a
 //! server terminates or a leader takes over, and only from the first offset at which the leader's log diverges.
@@ -12,15 +12,21 @@
 //! The summary does not cover records that were read but neither processed nor committed. The `processed-at-least-once` check
 //! covers those records.
 
+mod activity;
 pub mod applications;
 mod calls;
+mod external;
+mod health;
 mod history;
+mod lag;
 mod late;
 mod leaders;
 pub(super) mod losses;
 mod queued;
+mod readable;
 mod reads;
 pub(super) mod sends;
+mod skips;
 mod text;
 mod writes;
 
@@ -28,8 +34,9 @@ use std::collections::BTreeMap;
 
 use super::promises::Begin;
 use crate::check::shared::ledger::Ledger;
-use crate::trace::Names;
+use crate::check::shared::state::SharedState;
 use calls::Callers;
+use health::HealthFold;
 use late::LateWrites;
 use leaders::Leaders;
 use losses::Losses;
@@ -41,6 +48,11 @@ use tribunal_model::event::{Acks, ClientFact, ConnectionNumber, ControllerFact, 
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::{Duration, Instant};
 use writes::Writers;
+
+pub use activity::{Activity, ClientHalt};
+pub use health::{ExpiredCertificate, Health, OutOfSync};
+pub use lag::{Handled, TopicLag};
+pub use skips::{SkipCause, Skipped};
 
 /// The grace period at the end of a run. Records written during the grace period may still be in flight and do not count as
 /// missing.
@@ -72,6 +84,8 @@ pub struct ProducerAccount {
     pub failed: BTreeMap<ErrorCode, u64>,
     /// The number of sends with an unknown outcome, by last error.
     pub unknown: BTreeMap<ErrorCode, u64>,
+    /// The number of sends that timed out, by the last error that a broker had returned for them.
+    pub behind_timeouts: BTreeMap<ErrorCode, u64>,
     /// The number of records sent with `acks=0` that no leader ever wrote to its log.
     pub never_stored: u64,
     /// The number of records sent with `acks=0` that a leader wrote to its log but that were later lost.
@@ -106,8 +120,14 @@ pub struct ReaderAccount {
     /// The group ID, or the consumer's name in the scenario.
     pub name: String,
     pub is_group: bool,
-    /// The acknowledged records that the group or consumer skipped.
+    /// The number of records that the group or consumer received.
+    pub received: u64,
+    /// The acknowledged records that the group or consumer skipped, by partition and cause.
+    pub skipped: Vec<Skipped>,
+    /// The totals of `skipped`, by topic and cause.
     pub passed_over: Vec<Missing>,
+    /// The longest wait of a record and the peak lag, for each topic.
+    pub lag: Vec<TopicLag>,
     /// The number of acknowledged records that were still unread at the end of the run, after being readable for at least 5 s.
     pub unread: u64,
     /// The number of records that were read again although the application did not seek back to them.
@@ -175,6 +195,20 @@ pub struct Account {
     pub calls: Vec<CallAccount>,
     /// The total time during which the metadata quorum had no live leader.
     pub without_quorum: Duration,
+    /// The number of records that were stored more often than their applications sent them.
+    pub duplicates: u64,
+    /// The topics that rejected writes because their `min.insync.replicas` exceeds their replication factor.
+    pub unwritable: Vec<UnwritableTopic>,
+    pub health: Health,
+    pub activity: Activity,
+}
+
+/// A topic that can never accept a write with `acks=all`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnwritableTopic {
+    pub topic: String,
+    pub min_insync_replicas: usize,
+    pub replicas: usize,
 }
 
 impl Account {
@@ -196,6 +230,8 @@ pub(super) struct AccountFold {
     readers: ReadAccount,
     leaders: Leaders,
     callers: Callers,
+    health: HealthFold,
+    activity: Activity,
     now: Instant,
 }
 
@@ -207,7 +243,7 @@ impl AccountFold {
 
     /// Creates the initial state for external applications, which produce a separate event for every send attempt.
     pub(super) fn of_applications() -> Self {
-        Self { sends: Sends::of_applications(), ..Self::default() }
+        Self { sends: Sends::of_applications(), readers: ReadAccount::of_applications(), ..Self::default() }
     }
 
     /// Saves the log state that an event may overwrite. This method must be called before the `Ledger` applies the event.
@@ -234,13 +270,16 @@ impl AccountFold {
     }
 
     /// Processes an event after the `Ledger` has applied it. See [`Sends`] for the meaning of `sender`.
-    pub(super) fn observe(&mut self, event: &Event, ledger: &Ledger, sender: ConnectionNumber) {
+    pub(super) fn observe(&mut self, event: &Event, state: &SharedState, sender: ConnectionNumber) {
+        let ledger = &state.ledger;
         self.now = event.at;
+        self.activity.observe(event);
+        self.health.observe(event, ledger);
         self.losses.note_shrinks(event, ledger);
         match &event.fact {
             Fact::Client(fact) => {
                 self.sends.observe(event, fact, (ledger, &self.leaders), sender);
-                self.observe_client(event, fact, ledger);
+                self.observe_client(event, fact, state);
             }
             // With acks=0 there is no response, so only the leader's append shows that a record arrived.
             Fact::Log(LogFact::RecordsAppended { batch, partition }) => {
@@ -250,6 +289,7 @@ impl AccountFold {
                 }
             }
             Fact::Network(fact) => self.late.observe(event, fact),
+            Fact::Group(fact) => self.readers.observe_group(event, fact, ledger),
             Fact::Transaction(fact) => self.callers.observe_transaction(fact),
             Fact::Replica(fact) => {
                 if let ReplicaFact::BecameLeader { partition, .. } = fact {
@@ -275,13 +315,14 @@ impl AccountFold {
         }
     }
 
-    fn observe_client(&mut self, event: &Event, fact: &ClientFact, ledger: &Ledger) {
+    fn observe_client(&mut self, event: &Event, fact: &ClientFact, state: &SharedState) {
+        let ledger = &state.ledger;
         if let ClientFact::SendAcknowledged { partition, acks, offset: Some(offset), by, digest, .. } = fact {
             let by = (event.process, *by, event.at);
             self.losses.acknowledge(by, ledger.partition(*partition), *offset, *digest, *acks);
         }
         self.writers.observe(event, fact);
-        self.readers.observe(event, fact, ledger);
+        self.readers.observe(event, fact, state);
         self.callers.observe(event, fact);
     }
 
@@ -301,14 +342,19 @@ impl AccountFold {
     }
 
     /// Returns the client summary for the run so far.
-    pub(super) fn report(&self, ledger: &Ledger, names: &Names) -> Account {
+    pub(super) fn report(&self, state: &SharedState) -> Account {
+        let SharedState { ledger, names, .. } = state;
         let losses = self.losses.report(ledger);
         Account {
             producers: self.writers.report(self.now, names, &losses, &self.late, &self.sends),
-            readers: self.readers.report(self.now, names, ledger, &self.losses),
+            readers: self.readers.report(self.now, &self.losses, state),
             topics: self.leaders.report(self.now, names),
             calls: self.callers.report(self.now, names),
             without_quorum: Duration::ZERO,
+            duplicates: 0,
+            unwritable: self.writers.unwritable(state),
+            health: self.health.report(self.now, state),
+            activity: self.activity.clone(),
         }
     }
 }

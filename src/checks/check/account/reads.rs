@@ -7,22 +7,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::Place;
 use super::super::promises::Begin;
+use super::external::ExternalGroups;
+use super::lag::{Handled, Lags};
 use super::losses::Losses;
-use super::{Missing, ON_ITS_WAY, ReaderAccount, Span, keep_longest};
+use super::readable::Readable;
+use super::skips::{self, Gap, SkipCause, Skipped};
+use super::{ON_ITS_WAY, ReaderAccount, Span, keep_longest};
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::ranges::Ranges;
+use crate::check::shared::state::SharedState;
 use crate::trace::Names;
 use tribunal_model::error::ErrorCode;
-use tribunal_model::event::{ClientFact, Event, GroupId, PollFacts, PositionReason, ReadRecord};
+use tribunal_model::event::{ClientFact, Event, GroupFact, GroupId, PollFacts, PositionReason, ReadRecord};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::time::Instant;
-
-#[derive(Clone, Copy, Debug)]
-struct Gap {
-    from: Offset,
-    to: Offset,
-    why: PositionReason,
-}
 
 #[derive(Clone, Debug)]
 struct ReadProgress {
@@ -45,7 +43,14 @@ struct ReaderProgress {
     topics: BTreeSet<String>,
     /// The time at which the group or consumer first subscribed, or its scheduled start time.
     subscribed_at: Option<Instant>,
+    /// The time at which the group or consumer first had a position in any partition.
+    positioned_at: Option<Instant>,
     partitions: BTreeMap<TopicPartition, ReadProgress>,
+    received: u64,
+    /// The progress of polls, which is tracked only until the application processes its first record.
+    polled: Lags,
+    processed: Lags,
+    has_processed: bool,
     read_again: u64,
     read_and_lost: u64,
     failed_commits: BTreeMap<ErrorCode, u64>,
@@ -95,8 +100,8 @@ pub(super) struct ReadAccount {
     readers: Vec<ReaderProgress>,
     of_process: BTreeMap<ProcessId, usize>,
     of_group: BTreeMap<GroupId, usize>,
-    /// The times at which each partition's records became readable, as pairs of an exclusive end offset and a time.
-    readable: BTreeMap<TopicPartition, Vec<(Offset, Instant)>>,
+    readable: Readable,
+    external: ExternalGroups,
 }
 
 impl ReadAccount {
@@ -110,9 +115,23 @@ impl ReadAccount {
         all
     }
 
+    /// Creates a tracker for a run in which external applications or services take part.
+    pub(super) fn of_applications() -> Self {
+        let mut all = Self::default();
+        all.external.has_fetch_events = true;
+        all
+    }
+
+    /// Processes a coordinator's event. Only the groups of external applications are tracked through these events.
+    pub(super) fn observe_group(&mut self, event: &Event, fact: &GroupFact, ledger: &Ledger) {
+        if !matches!(fact, GroupFact::MemberJoined { group, .. } if self.of_group.contains_key(group)) {
+            self.external.observe(event, fact, ledger, &self.readable);
+        }
+    }
+
     /// Processes a client event.
-    pub(super) fn observe(&mut self, event: &Event, fact: &ClientFact, ledger: &Ledger) {
-        let process = event.process;
+    pub(super) fn observe(&mut self, event: &Event, fact: &ClientFact, state: &SharedState) {
+        let (process, ledger) = (event.process, &state.ledger);
         match fact {
             ClientFact::Subscribed { group, topics } => {
                 let index = self.join(process, group);
@@ -129,19 +148,22 @@ impl ReadAccount {
                 self.reader_mut(process).members.insert(process);
             }
             ClientFact::PositionSet { partition, offset, why, .. } => {
-                let start = ledger.partition(*partition).map_or(Offset::ZERO, |ledger| ledger.highest_start);
-                self.reader_mut(process).set_position(process, Place::new(*partition, *offset), *why, event.at, start);
+                let (reader, readable) = self.reader_and_readable(process);
+                reader.set_position(event, Place::new(*partition, *offset), *why, readable, state);
             }
+            ClientFact::RecordsFetched { partition, from, to, client } => self.external.receive(client, *partition, *from, *to),
             ClientFact::PollReturned { poll } if !poll.records.is_empty() => {
                 // Any record that a consumer has read counts as committed, even if the leader has not reported a high watermark
                 // above the record.
                 self.commit(event.at, ledger.partition(poll.partition));
-                let first = poll.records.first().map_or(poll.position, |record| record.offset);
-                let readable_at = self.readable_at(poll.partition, first).unwrap_or(event.at);
-                self.reader_mut(process).read(poll, event.at, readable_at);
+                let (reader, readable) = self.reader_and_readable(process);
+                reader.read(event, poll, readable);
             }
             ClientFact::RecordProcessed { partition, offset, .. } => {
-                let work = self.reader_mut(process).work.entry(*partition).or_default();
+                let (reader, readable) = self.reader_and_readable(process);
+                reader.has_processed = true;
+                reader.processed.advance(*partition, *offset..offset.next(), (reader.started(), event.at), readable);
+                let work = reader.work.entry(*partition).or_default();
                 work.processed.insert(*offset);
                 work.from = Some(work.from.map_or(*offset, |from| from.min(*offset)));
             }
@@ -164,20 +186,12 @@ impl ReadAccount {
     pub(super) fn commit(&mut self, at: Instant, ledger: Option<&PartitionLedger>) {
         let Some(ledger) = ledger.filter(|ledger| ledger.is_data()) else { return };
         let end = ledger.committed_end();
-        let readable = self.readable.entry(ledger.partition).or_default();
-        let mut since = at;
-        let mut was_cut = false;
-        // The committed log shrinks when a new leader lacks records. For the surviving records, preserve the time at which they
-        // first became readable.
-        while let Some((_, earlier)) = readable.pop_if(|(known, _)| *known > end) {
-            (since, was_cut) = (earlier, true);
-        }
-        if readable.last().map_or(Offset::ZERO, |(known, _)| *known) < end {
-            readable.push((end, since));
-        }
         // New records will reuse the offsets from `end` onward, and no consumer has read those records.
-        if was_cut {
+        if self.readable.update(at, ledger) {
+            self.external.truncate(ledger.partition, end);
             for reader in &mut self.readers {
+                reader.polled.truncate(ledger.partition, end);
+                reader.processed.truncate(ledger.partition, end);
                 if let Some(progress) = reader.partitions.get_mut(&ledger.partition) {
                     reader.read_and_lost += progress.frontier.since(end.min(progress.frontier));
                     progress.frontier = progress.frontier.min(end);
@@ -194,16 +208,24 @@ impl ReadAccount {
         }
     }
 
-    pub(super) fn report(&self, now: Instant, names: &Names, ledger: &Ledger, losses: &Losses) -> Vec<ReaderAccount> {
+    pub(super) fn report(&self, now: Instant, losses: &Losses, state: &SharedState) -> Vec<ReaderAccount> {
+        let SharedState { ledger, names, .. } = state;
         let mut order: Vec<(ProcessId, usize)> = self.of_process.iter().map(|(process, index)| (*process, *index)).collect();
         let mut seen = BTreeSet::new();
         order.retain(|(_, index)| seen.insert(*index));
         let account = |(process, index): (ProcessId, usize)| {
             let reader = self.readers.get(index)?;
+            let skipped = reader.skipped(&self.readable, losses, state);
+            let (lags, until) =
+                if reader.has_processed { (&reader.processed, Handled::Processed) } else { (&reader.polled, Handled::Read) };
+            let waiting = (!reader.members.is_empty()).then_some((reader.started(), now));
             let mut account = ReaderAccount {
                 name: reader.group.as_ref().map_or_else(|| names.process(process).into_owned(), |group| group.as_str().to_owned()),
                 is_group: reader.group.is_some(),
-                passed_over: reader.passed_over(ledger, losses, names),
+                received: reader.received,
+                passed_over: skips::by_topic(&skipped),
+                skipped,
+                lag: lags.report(until, waiting, &self.readable, state),
                 unread: 0,
                 read_again: reader.read_again,
                 read_and_lost: reader.read_and_lost,
@@ -221,7 +243,7 @@ impl ReadAccount {
             account.longest_partition = longest.partition.map_or_else(String::new, |partition| names.partition(partition));
             Some(account)
         };
-        order.into_iter().filter_map(account).collect()
+        order.into_iter().filter_map(account).chain(self.external.report(now, losses, &self.readable, state)).collect()
     }
 
     /// Returns the number of records that a group or consumer has not read yet, and its longest period without reads. The longest
@@ -248,24 +270,16 @@ impl ReadAccount {
         let late = Instant(now.0.saturating_sub(ON_ITS_WAY.0));
         for (partition, frontier, read_at) in begun.chain(never_begun()) {
             let Some(ledger) = ledger.partition(partition).filter(|ledger| !ledger.is_deleted) else { continue };
-            let Some(readable_at) = self.readable_at(partition, frontier) else { continue };
-            let times = self.readable.get(&partition).map(Vec::as_slice).unwrap_or_default();
+            let Some(readable_at) = self.readable.since(partition, frontier) else { continue };
             // A record that became readable just before the run ended may still be in flight in a fetch response.
-            let known = times.partition_point(|(_, since)| *since <= late);
-            let end = known.checked_sub(1).and_then(|index| times.get(index)).map_or(Offset::ZERO, |(end, _)| *end);
-            let unread = losses.count(partition, frontier, end, |offset| ledger.is_readable(offset));
+            let end = self.readable.end_at(partition, late);
+            let unread = losses.offsets(partition, frontier, end).filter(|offset| ledger.is_readable(*offset)).count() as u64;
             if unread > 0 {
                 all_unread += unread;
                 longest.keep_longest(partition, read_at.max(readable_at), now);
             }
         }
         (all_unread, longest)
-    }
-
-    /// Returns the time at which the record at an offset became readable.
-    fn readable_at(&self, partition: TopicPartition, offset: Offset) -> Option<Instant> {
-        let times = self.readable.get(&partition)?;
-        times.get(times.partition_point(|(end, _)| *end <= offset)).map(|(_, since)| *since)
     }
 
     fn pause(&mut self, event: &Event, partitions: &[TopicPartition], is_paused: bool) {
@@ -288,12 +302,16 @@ impl ReadAccount {
     }
 
     fn reader_mut(&mut self, process: ProcessId) -> &mut ReaderProgress {
+        self.reader_and_readable(process).0
+    }
+
+    fn reader_and_readable(&mut self, process: ProcessId) -> (&mut ReaderProgress, &Readable) {
         let next = self.readers.len();
         let index = *self.of_process.entry(process).or_insert(next);
         if index == next {
             self.readers.push(ReaderProgress::default());
         }
-        self.readers.get_mut(index).expect("every index in `of_process` refers to an entry in `readers`")
+        (self.readers.get_mut(index).expect("every index in `of_process` refers to an entry in `readers`"), &self.readable)
     }
 }
 
@@ -303,47 +321,64 @@ impl ReaderProgress {
         live.filter(|(ledger, _)| !ledger.is_deleted).map(|(ledger, work)| work.left_out(ledger, now)).sum()
     }
 
-    fn set_position(
-        &mut self,
-        process: ProcessId,
-        Place { partition, offset }: Place,
-        why: PositionReason,
-        at: Instant,
-        start: Offset,
-    ) {
-        self.members.insert(process);
-        let is_first = !self.partitions.contains_key(&partition);
-        let since = self.subscribed_at.unwrap_or(at);
+    /// Returns the time from which the group or consumer is expected to read.
+    fn started(&self) -> Instant {
+        self.subscribed_at.or(self.positioned_at).unwrap_or_default()
+    }
+
+    fn set_position(&mut self, event: &Event, place: Place, why: PositionReason, readable: &Readable, state: &SharedState) {
+        let Place { partition, offset } = place;
+        self.members.insert(event.process);
+        self.polled.skip_to(partition, offset);
+        self.processed.skip_to(partition, offset);
+        let is_new = readable.is_created_after(partition, *self.positioned_at.get_or_insert(event.at));
+        let late_start = (!self.partitions.contains_key(&partition)).then(|| {
+            let is_older = |other: &TopicPartition| {
+                other.topic == partition.topic && self.positioned_at.is_some_and(|at| !readable.is_created_after(*other, at))
+            };
+            skips::cause_of_late_start(partition, is_new, self.partitions.keys().any(is_older), state)
+        });
+        let started = self.started();
         let progress = self.partitions.entry(partition).or_insert_with(|| ReadProgress {
             frontier: Offset::ZERO,
             position: offset,
             gaps: Vec::new(),
             // The period without reads starts when the consumer subscribes, not when its position is first set.
-            read_at: since,
+            read_at: self.subscribed_at.unwrap_or(event.at),
             is_paused: false,
             is_sought: false,
         });
         progress.position = offset;
         // Records that the application skips by seeking do not count as missed. Records that are skipped by an automatic offset
         // reset (`auto.offset.reset`) do count as missed.
-        let was_chosen = match why {
-            PositionReason::Beginning | PositionReason::End | PositionReason::Seek | PositionReason::Timestamp => true,
-            PositionReason::Reset | PositionReason::Truncation | PositionReason::Committed | PositionReason::NoCommit => false,
+        let cause = match why {
+            PositionReason::Beginning | PositionReason::End | PositionReason::Seek | PositionReason::Timestamp => None,
+            PositionReason::Reset => Some(SkipCause::OutOfRange),
+            PositionReason::Truncation => Some(SkipCause::Truncation),
+            PositionReason::Committed => Some(SkipCause::CommittedPast),
+            PositionReason::NoCommit => Some(SkipCause::NoCommittedOffset),
         };
-        progress.is_sought = was_chosen;
-        if offset > progress.frontier {
-            // Records that were deleted before a consumer started do not count as missed.
-            let was_deleted = is_first && offset <= start;
-            if !was_chosen && !was_deleted {
-                progress.gaps.push(Gap { from: progress.frontier, to: offset, why });
-            }
-            progress.frontier = offset;
+        progress.is_sought = cause.is_none();
+        if let Some(cause) = cause.filter(|_| offset > progress.frontier) {
+            let log_start = state.ledger.partition(partition).map_or(Offset::ZERO, |ledger| ledger.highest_start);
+            let (kept, step) = (log_start.clamp(progress.frontier, offset), Some(event.step));
+            // Deleted records do not count as missed if they were written before the consumer started.
+            let from = if late_start.is_some() { readable.end_at(partition, started) } else { progress.frontier };
+            let deleted = Gap { from, to: kept, cause: SkipCause::Retention, step };
+            let passed = Gap { from: kept, to: offset, cause: late_start.unwrap_or(cause), step };
+            progress.gaps.extend([deleted, passed].into_iter().filter(|gap| gap.from < gap.to));
         }
+        progress.frontier = progress.frontier.max(offset);
     }
 
-    fn read(&mut self, poll: &PollFacts, at: Instant, readable_at: Instant) {
+    fn read(&mut self, event: &Event, poll: &PollFacts, readable: &Readable) {
+        let (at, first) = (event.at, poll.records.first().map_or(poll.position, |record| record.offset));
+        self.received += poll.records.len() as u64;
+        if !self.has_processed {
+            self.polled.advance(poll.partition, first..poll.position, (self.started(), at), readable);
+        }
         let Some(progress) = self.partitions.get_mut(&poll.partition) else { return };
-        self.longest.keep_longest(poll.partition, progress.read_at.max(readable_at), at);
+        self.longest.keep_longest(poll.partition, progress.read_at.max(readable.since(poll.partition, first).unwrap_or(at)), at);
         progress.read_at = at;
         let (from, to) = (progress.position, poll.position);
         if !progress.is_sought {
@@ -353,7 +388,7 @@ impl ReaderProgress {
         // The consumer's position can be ahead of the highest offset read only after a log truncation. Without KIP-320, the
         // consumer continues from its old position and misses the new records below that position.
         if from > progress.frontier {
-            progress.gaps.push(Gap { from: progress.frontier, to: from, why: PositionReason::Truncation });
+            progress.gaps.push(Gap { from: progress.frontier, to: from, cause: SkipCause::Truncation, step: Some(event.step) });
         }
         // Skipped records may still be read later, either by another member or after a rewind.
         if !progress.gaps.is_empty() {
@@ -363,35 +398,20 @@ impl ReaderProgress {
         progress.frontier = progress.frontier.max(to);
     }
 
-    fn passed_over(&self, ledger: &Ledger, losses: &Losses, names: &Names) -> Vec<Missing> {
-        let mut counts: BTreeMap<String, u64> = BTreeMap::new();
-        for (partition, progress) in self.partitions.iter().filter(|(_, progress)| !progress.gaps.is_empty()) {
-            let Some(ledger) = ledger.partition(*partition).filter(|ledger| !ledger.is_deleted) else { continue };
-            for gap in &progress.gaps {
-                // Consumers do not need to read a record that compaction removed, because a newer record has the same key.
-                let records = losses.count(*partition, gap.from, gap.to, |offset| !ledger.cleaned.contains(offset));
-                let why = match gap.why {
-                    PositionReason::Reset => "the position was out of range, so auto.offset.reset applied",
-                    PositionReason::NoCommit => "the group had no committed offset, so auto.offset.reset applied",
-                    PositionReason::Committed => "the group's committed offset was already past those records",
-                    _ => "the log was truncated below the consumer's position and then rewritten",
-                };
-                if records > 0 {
-                    *counts.entry(format!("in {}: {why}", names.topic(partition.topic))).or_default() += records;
-                }
-            }
-        }
-        counts.into_iter().map(|(why, records)| Missing { records, why }).collect()
-    }
-}
-
-impl Gap {
-    /// Returns the parts of the gap that lie outside the range `from..to`.
-    fn without(self, from: Offset, to: Offset) -> impl Iterator<Item = Self> {
-        let before = Self { to: self.to.min(from), ..self };
-        let after = Self { from: self.from.max(to), ..self };
-        let is_apart = to <= self.from || from >= self.to;
-        let parts = if is_apart { [Some(self), None] } else { [Some(before), Some(after)] };
-        parts.into_iter().flatten().filter(|gap| gap.from < gap.to)
+    fn skipped(&self, readable: &Readable, losses: &Losses, state: &SharedState) -> Vec<Skipped> {
+        let is_subscribed = |partition: TopicPartition| self.topics.contains(&*state.names.topic(partition.topic));
+        let of_partition = |ledger: &PartitionLedger| {
+            let (partition, progress) = (ledger.partition, self.partitions.get(&ledger.partition));
+            // A consumer that is down or stuck at the end of the run has not noticed yet that its next records were deleted.
+            let not_begun =
+                || (self.group.is_some() && is_subscribed(partition)).then(|| readable.end_at(partition, self.started()));
+            let next = progress.map(|progress| progress.frontier).or_else(not_begun).filter(|_| !self.members.is_empty());
+            let deleted = next.map(|from| Gap { from, to: ledger.highest_start, cause: SkipCause::Retention, step: None });
+            let gaps = progress.into_iter().flat_map(|progress| progress.gaps.iter().copied());
+            skips::skipped(partition, gaps.chain(deleted), losses, state)
+        };
+        let ledgers = state.ledger.data_partitions();
+        let has_gaps = |partition| self.partitions.get(&partition).is_some_and(|progress| !progress.gaps.is_empty());
+        ledgers.filter(|ledger| ledger.highest_start > Offset::ZERO || has_gaps(ledger.partition)).flat_map(of_partition).collect()
     }
 }

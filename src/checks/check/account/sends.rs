@@ -54,7 +54,7 @@ impl Sends {
                 let attempt = match &mut self.history {
                     Some(history) => {
                         let leaderless = leaders.longest(*partition, event.at);
-                        history.begin((by, event.at), (*partition, leaderless), record, sender)
+                        history.begin((by, event.at, event.step), (*partition, leaderless), record, sender)
                     }
                     None => Attempt::first(event.at),
                 };
@@ -101,6 +101,7 @@ impl Sends {
     /// Discards the pending sends of a terminated process.
     pub(super) fn end_life(&mut self, process: ProcessId) {
         self.open.retain(|(by, _), _| *by != process);
+        self.history.iter_mut().for_each(|history| history.end_incarnation(process));
     }
 
     /// Returns a producer's send statistics up to `now`, including pending sends.

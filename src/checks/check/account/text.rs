@@ -3,9 +3,13 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::{Account, CallAccount, Missing, ProducerAccount, ReaderAccount, Span, TopicAccount, TransactionCounts};
+use super::{
+    Account, CallAccount, ExpiredCertificate, Missing, OutOfSync, ProducerAccount, ReaderAccount, Skipped, Span, TopicAccount,
+    TopicLag, TransactionCounts, UnwritableTopic,
+};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::counted;
+use tribunal_model::event::keys::escaped;
 use tribunal_model::time::Duration;
 
 /// The shortest wait that the summary reports.
@@ -35,13 +39,20 @@ impl Account {
         let quorum = (self.without_quorum >= NOTICED).then(|| format!("no leader for a total of {}", seconds(self.without_quorum)));
         let quorum = [("metadata quorum".to_owned(), quorum.into_iter().collect::<Vec<_>>())];
         let topics = self.topics.iter().map(|topic| (topic.topic.clone(), topic.line().into_iter().collect()));
+        let cluster = self.cluster_lines().into_iter().map(|(name, line)| (name, vec![line]));
+        let all = producers.chain(calls).chain(readers).chain(topics).chain(cluster).chain(quorum);
+        // Escape the names that users choose, so that a group ID cannot imitate a line of the report.
         let named: Vec<(String, Vec<String>)> =
-            producers.chain(calls).chain(readers).chain(topics).chain(quorum).filter(|(_, lines)| !lines.is_empty()).collect();
+            all.filter(|(_, lines)| !lines.is_empty()).map(|(name, lines)| (escaped(name.as_bytes()), lines)).collect();
         let width = named.iter().map(|(name, _)| name.chars().count()).max().unwrap_or(0).min(24);
         let mut lines = Vec::new();
         for (name, texts) in &named {
             for (index, text) in texts.iter().enumerate() {
-                lines.push(format!("{:<width$}  {text}", if index == 0 { name.as_str() } else { "" }));
+                lines.push(format!(
+                    "{:<width$}  {text}",
+                    if index == 0 { name.as_str() } else { "" },
+                    text = escaped(text.as_bytes())
+                ));
             }
         }
         if lines.len() > Self::LINES_MAX {
@@ -53,6 +64,29 @@ impl Account {
 }
 
 impl Account {
+    /// Returns the problems of topics, brokers and certificates. Each entry holds the name of its subject and a description.
+    #[must_use]
+    pub fn cluster_lines(&self) -> Vec<(String, String)> {
+        let unwritable = self.unwritable.iter().map(|UnwritableTopic { topic, min_insync_replicas, replicas }| {
+            let settings = format!("min.insync.replicas ({min_insync_replicas}) exceeds the replication factor ({replicas})");
+            (topic.clone(), format!("{settings}, so every write with acks=all fails"))
+        });
+        let out_of_sync = self.health.out_of_sync.iter().map(|OutOfSync { broker, partitions, length, cause }| {
+            let first = partitions.first().map_or("", String::as_str);
+            let others = partitions.len().saturating_sub(1);
+            let others = if others > 0 { format!(" and {}", counted(others, "other partition")) } else { String::new() };
+            (broker.clone(), format!("out of the ISR of {first}{others} for the last {}: {cause}", seconds(*length)))
+        });
+        let certificates = self.health.expired_certificates.iter().map(|ExpiredCertificate { holder, at, rejections }| {
+            let effect = match rejections {
+                0 => "the next new connection will be rejected".to_owned(),
+                _ => format!("it caused {}", counted(rejections, "rejected connection")),
+            };
+            (holder.clone(), format!("the certificate expired at {at}; {effect}"))
+        });
+        unwritable.chain(out_of_sync).chain(certificates).collect()
+    }
+
     /// Returns the longest period during which a client made no progress, with a description of the wait. Returns `None` if that
     /// period is shorter than a second.
     #[must_use]
@@ -74,7 +108,11 @@ impl Account {
         // On a tie, prefer the first entry, which reports the stall for the whole producer rather than for one partition.
         let longest = writers.chain(readers).rev().max_by_key(|(span, ..)| span.length)?;
         let (span, who, what) = longest;
-        wait(what, span).map(|text| (span.length, format!("{who}: {text}")))
+        let stall = wait(what, span).map(|text| (span.length, format!("{who}: {text}")));
+        // A slow consumer never stalls, but its records wait all the same.
+        let lags = self.readers.iter().flat_map(|reader| reader.lag.iter().map(move |lag| (reader, lag)));
+        let slowest = lags.max_by_key(|(_, lag)| lag.longest_wait).filter(|(_, lag)| lag.longest_wait >= span.length.plus(NOTICED));
+        slowest.map(|(reader, lag)| (lag.longest_wait, format!("{}: {lag}", reader.name))).or(stall)
     }
 
     /// Returns the number of records that consumers read again without seeking back to them.
@@ -118,6 +156,9 @@ impl ProducerAccount {
             _ => refused.push(format!("by partition, these sends were {}", self.places_of_failures())),
         }
         lines.extend(refused);
+        for (code, count) in &self.behind_timeouts {
+            lines.push(format!("{} timed out after the broker had responded with {}", counted(count, "send"), code.name()));
+        }
         if self.slow_sends > 0 {
             let (all, longest) = (grouped(self.sends), seconds(self.longest_send.length));
             lines.push(format!("{} of {all} sends took a second or longer, up to {longest}", grouped(self.slow_sends)));
@@ -176,7 +217,25 @@ impl ReaderAccount {
         }
         lines.extend(by_code(&self.failed_commits, "commit", "failed"));
         lines.extend(wait("nothing read", self.without_reads).map(|wait| format!("{}: {wait}", self.longest_partition)));
+        lines.extend(self.lag.iter().filter(|lag| lag.longest_wait >= NOTICED).map(ToString::to_string));
         lines
+    }
+}
+
+impl fmt::Display for TopicLag {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { topic, longest_wait, until, peak, peak_at } = self;
+        let (wait, until, peak) = (seconds(*longest_wait), until.word(), grouped(*peak));
+        write!(f, "records in {topic} waited up to {wait} to be {until}; the lag peaked at {peak} at {peak_at}")
+    }
+}
+
+impl fmt::Display for Skipped {
+    /// Writes a phrase such as `9 records in orders-0 (offsets 1 to 9)`.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { partition, records, first, last, .. } = self;
+        let offsets = if first == last { format!("offset {first}") } else { format!("offsets {first} to {last}") };
+        write!(f, "{} in {partition} ({offsets})", counted(records, "record"))
     }
 }
 

@@ -6,7 +6,8 @@ use super::super::promises::Begin;
 use super::late::LateWrites;
 use super::losses::{How, Lost, Occasions};
 use super::sends::Sends;
-use super::{ON_ITS_WAY, ProducerAccount, Span, keep_longest};
+use super::{ON_ITS_WAY, ProducerAccount, Span, UnwritableTopic, keep_longest};
+use crate::check::shared::state::SharedState;
 use crate::trace::Names;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Acks, BatchFacts, ClientFact, Event, RecordFacts};
@@ -17,6 +18,9 @@ use tribunal_model::time::{Duration, Instant};
 struct WriterAccount {
     failed: BTreeMap<ErrorCode, u64>,
     unknown: BTreeMap<ErrorCode, u64>,
+    /// The last error that a broker returned for each partition since the partition's last acknowledgment.
+    last_errors: BTreeMap<TopicPartition, ErrorCode>,
+    behind_timeouts: BTreeMap<ErrorCode, u64>,
     all: SendCounts,
     /// The producer's sends, by partition.
     lanes: BTreeMap<TopicPartition, SendCounts>,
@@ -41,6 +45,8 @@ pub(super) struct Writers {
     writers: BTreeMap<ProcessId, WriterAccount>,
     /// The deleted topics, for which the time without acknowledgments is no longer measured.
     deleted: BTreeSet<TopicId>,
+    /// The partitions that rejected a write with `NOT_ENOUGH_REPLICAS`.
+    under_min_isr: BTreeSet<TopicPartition>,
     /// The records sent with `acks=0` that no leader has written yet.
     unconfirmed: BTreeMap<(TopicPartition, Digest), (ProcessId, Instant)>,
 }
@@ -57,7 +63,17 @@ impl Writers {
     /// Processes a client event.
     pub(super) fn observe(&mut self, event: &Event, fact: &ClientFact) {
         let live = |partition: TopicPartition| (!self.deleted.contains(&partition.topic)).then_some(partition);
+        if let ClientFact::SendRetried { partition, code, .. }
+        | ClientFact::SendUnknown { partition, code, .. }
+        | ClientFact::SendFailed { partition, code, .. } = fact
+            && *code == ErrorCode::NotEnoughReplicas
+        {
+            self.under_min_isr.insert(*partition);
+        }
         match fact {
+            ClientFact::SendRetried { partition, code, .. } if !is_without_response(*code) => {
+                self.writers.entry(event.process).or_default().last_errors.insert(*partition, *code);
+            }
             ClientFact::SendInvoked { partition, acks, record, .. } => {
                 if *acks == Acks::None {
                     self.unconfirmed.insert((*partition, record.digest), (event.process, event.at));
@@ -67,16 +83,20 @@ impl Writers {
                 writer.each(live(*partition), |lane| lane.send(event.at));
             }
             ClientFact::SendAcknowledged { partition, .. } => {
-                self.writers.entry(event.process).or_default().each(live(*partition), |lane| lane.acknowledge(event.at));
+                let writer = self.writers.entry(event.process).or_default();
+                writer.last_errors.remove(partition);
+                writer.each(live(*partition), |lane| lane.acknowledge(event.at));
             }
             ClientFact::SendUnknown { partition, code, .. } => {
                 let writer = self.writers.entry(event.process).or_default();
                 *writer.unknown.entry(*code).or_default() += 1;
+                writer.note_timeout(*partition, *code);
                 writer.each(live(*partition), |lane| lane.give_up(event.at));
             }
             ClientFact::SendFailed { partition, code, .. } => {
                 let writer = self.writers.entry(event.process).or_default();
                 *writer.failed.entry(*code).or_default() += 1;
+                writer.note_timeout(*partition, *code);
                 writer.each(live(*partition), |lane| lane.give_up(event.at));
             }
             // The record was never queued (`max.block.ms`), so no response is pending. The time that the producer spent blocked
@@ -121,6 +141,19 @@ impl Writers {
                 lane.end(at);
             }
         }
+    }
+
+    /// Returns the topics that rejected writes because they have fewer replicas than `min.insync.replicas`.
+    pub(super) fn unwritable(&self, state: &SharedState) -> Vec<UnwritableTopic> {
+        let unwritable = self.under_min_isr.iter().filter_map(|partition| {
+            let replicas = state.ledger.partition(*partition)?.facts.as_ref()?.replicas.len();
+            let min_insync_replicas = state.keeping.min_insync_replicas(partition.topic)?;
+            let topic = state.names.topic(partition.topic).into_owned();
+            (min_insync_replicas > replicas).then_some(UnwritableTopic { topic, min_insync_replicas, replicas })
+        });
+        let mut unwritable: Vec<_> = unwritable.collect();
+        unwritable.dedup();
+        unwritable
     }
 
     /// Returns the summary for each producer, in scenario order.
@@ -170,6 +203,7 @@ impl Writers {
                 lost: lost.map(|(_, occasions)| occasions.describe(names)).collect(),
                 failed: writer.failed.clone(),
                 unknown: writer.unknown.clone(),
+                behind_timeouts: writer.behind_timeouts.clone(),
                 never_stored: never_stored.get(process).copied().unwrap_or_default(),
                 stored_and_lost: stored_and_lost.get(process).copied().unwrap_or_default(),
                 without_writes: writer.all.longest_until(now),
@@ -182,7 +216,19 @@ impl Writers {
     }
 }
 
+/// Returns whether a producer reports this error when it receives no response from the broker.
+fn is_without_response(code: ErrorCode) -> bool {
+    matches!(code, ErrorCode::RequestTimedOut | ErrorCode::NetworkException)
+}
+
 impl WriterAccount {
+    /// Attributes a send that timed out to the last error that a broker returned for its partition.
+    fn note_timeout(&mut self, partition: TopicPartition, code: ErrorCode) {
+        if let Some(last) = self.last_errors.get(&partition).filter(|_| code == ErrorCode::RequestTimedOut) {
+            *self.behind_timeouts.entry(*last).or_default() += 1;
+        }
+    }
+
     /// Applies `change` to the send counters of both the partition and the producer as a whole.
     fn each(&mut self, partition: Option<TopicPartition>, change: impl Fn(&mut SendCounts)) {
         change(&mut self.all);

@@ -11,6 +11,11 @@ pub(in crate::check) struct Ranges {
 }
 
 impl Ranges {
+    /// Returns the lowest offset in the set.
+    pub(in crate::check) fn first(&self) -> Option<Offset> {
+        self.runs.iter().next().map(|(base, _)| *base)
+    }
+
     pub(in crate::check) fn contains(&self, offset: Offset) -> bool {
         self.runs.range(..=offset).next_back().is_some_and(|(_, end)| offset < *end)
     }

@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::Args;
 use serde_json::json;
+use tribunal::Verdict;
 use tribunal::event::counted;
 use tribunal::scenario::Scenario;
 use tribunal::trial::batch::Failure;
@@ -23,7 +24,7 @@ use tribunal::trial::explore::{Plan, Shard};
 use tribunal_tui::files::{quoted, replace};
 
 use self::file::ResultsFile;
-use self::report::{Repeat, Report};
+use self::report::{Repeat, Report, print_verdict};
 use self::results::{Head, of_batch, of_failure};
 use super::problem::Problem;
 use super::source::{Changes, find, seeds};
@@ -115,15 +116,17 @@ impl Explore {
         let rates = batch.rates(wall);
         batch.add(&former);
         batch.sort();
+        let verdict = Verdict::of_batch(&batch);
         if self.json {
             let speed = [("events_per_second", json!(rates.0)), ("turns_per_second", json!(rates.1))];
-            stream.end(&of_batch(&batch, &repeat, speed))?;
+            stream.end(&of_batch(&batch, &verdict, &repeat, speed))?;
         } else {
             let report = Report { name: &scenario.name, repeat: &repeat, batch: &batch, rates: Some(rates), has_marks: self.marks };
             report.print()?;
             if is_interrupted.load(Ordering::SeqCst) {
                 output::line(&format!("\ninterrupted after {} of {}", batch.seeds, counted(plan.count(), "seed")))?;
             }
+            print_verdict(&verdict)?;
         }
         // Report a failure to save the results only after printing them, so that a full disk does not suppress the output.
         saved?;
@@ -138,7 +141,7 @@ impl Explore {
                 line.filter(|_| !self.json).map_or(Ok(()), |line| output::line(&line))?;
             }
         }
-        Ok(if batch.failures.is_empty() { ExitVerdict::Met } else { ExitVerdict::NotMet })
+        Ok((&verdict).into())
     }
 
     fn head(&self, scenario: &Scenario, plan: &Plan, repeat: &Repeat) -> Head {

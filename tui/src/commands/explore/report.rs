@@ -1,11 +1,13 @@
 //! Formats the results of one search, or of several merged searches, as text.
 
+use tribunal::Verdict;
 use tribunal::event::counted;
-use tribunal::trial::batch::{Batch, Repeats};
+use tribunal::trial::batch::{Batch, FailureKind, Repeats};
 use tribunal_tui::files::quoted;
 
-use crate::commands::output::line;
+use crate::commands::output::{in_line, line};
 use crate::commands::problem::Problem;
+use crate::commands::verdict;
 
 /// The maximum number of unreached coverage points that the summary names. `--coverage` prints the full table.
 const NAMES_MAX: usize = 12;
@@ -40,8 +42,11 @@ impl Report<'_> {
     pub(crate) fn print(&self) -> Result<(), Problem> {
         let Self { batch, repeat, .. } = *self;
         let speed = self.rates.map(|(events, turns)| format!(" · {events} events/s, {turns} turns/s")).unwrap_or_default();
+        // A loss that violates no guarantee is not a failure, so "0 failed" alone would hide it.
+        let lossy =
+            if batch.losses.is_empty() { String::new() } else { format!(", {} lost acknowledged records", batch.losses.len()) };
         line(&format!(
-            "{}: {}, {} failed · {} events, {} turns{speed}",
+            "{}: {}, {} failed{lossy} · {} events, {} turns{speed}",
             self.name,
             counted(batch.seeds, "seed"),
             batch.failed,
@@ -54,12 +59,15 @@ impl Report<'_> {
         self.print_marks()?;
         for kind in batch.kinds() {
             let seeds = counted(number(kind.count), "seed");
-            line(&format!(
-                "\n✗ {} was violated with {seeds}. The shortest run has {}:",
-                kind.shortest.check,
-                counted(kind.events, "event")
-            ))?;
-            line(&format!("  {}", kind.shortest.detail))?;
+            let (check, events) = (kind.shortest.check, counted(kind.events, "event"));
+            line(&match kind.kind {
+                _ if !batch.lengths.contains_key(&kind.shortest.seed) => format!("\n✗ {check} failed in every run:"),
+                None | Some(FailureKind::Violation(_) | FailureKind::WrongCount(_)) => {
+                    format!("\n✗ {check} was violated with {seeds}. The shortest run has {events}:")
+                }
+                Some(_) => format!("\n✗ {seeds} failed the rule `{check}`. The shortest run has {events}:"),
+            })?;
+            line(&format!("  {}", in_line(&kind.shortest.detail)))?;
             line(&format!("  {}", repeat.command(kind.shortest.seed)))?;
         }
         self.print_losses()
@@ -116,7 +124,7 @@ impl Report<'_> {
                 runs(number(batch.losses.len())),
                 worst.records
             ))?;
-            line(&format!("  {}", worst.detail))?;
+            line(&format!("  {}", in_line(&worst.detail)))?;
             line(&format!("  {}", repeat.command(worst.seed)))?;
         }
         if let Some(worst) = batch.repeats.iter().rev().max_by_key(|repeats| repeats.stored + repeats.read) {
@@ -132,11 +140,18 @@ impl Report<'_> {
                 "\n! {} had a client that waited for one second or longer. The longest wait:",
                 runs(number(batch.waits.len()))
             ))?;
-            line(&format!("  {}", worst.detail))?;
+            line(&format!("  {}", in_line(&worst.detail)))?;
             line(&format!("  {}", repeat.command(worst.seed)))?;
         }
         Ok(())
     }
+}
+
+/// Prints the last lines of a search's report.
+pub(crate) fn print_verdict(verdict: &Verdict) -> Result<(), Problem> {
+    line("")?;
+    verdict::print_notes(verdict)?;
+    line(&format!("{}.", verdict.conclusion()))
 }
 
 fn number(count: usize) -> u64 {

@@ -12,10 +12,12 @@ use tribunal::check::{Counts, KafkaFault};
 use tribunal::marks::{MARKS, Mark};
 use tribunal::scenario::Scenario;
 use tribunal::time::Duration;
-use tribunal::trial::batch::{Batch, COUNTS, Failure, FailureKind, Loss, Repeats, Spared, Wait};
+use tribunal::trial::batch::{Batch, Failure, FailureKind, Loss, Repeats, Spared, Wait};
+use tribunal::trial::verdict::{RULES, Verdict};
 
 use super::report::Repeat;
 use crate::commands::json::of_counts;
+use crate::commands::verdict;
 
 /// The first line of a results file, which describes the search.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,7 +58,7 @@ pub(crate) fn of_failure(failure: &Failure, repeat: &Repeat) -> Value {
 }
 
 /// Converts the results of a batch of runs to a JSON object and adds the entries in `more`. The batch's failures are not included.
-pub(crate) fn of_batch<const N: usize>(batch: &Batch, repeat: &Repeat, more: [(&str, Value); N]) -> Value {
+pub(crate) fn of_batch<const N: usize>(batch: &Batch, verdict: &Verdict, repeat: &Repeat, more: [(&str, Value); N]) -> Value {
     let losses = batch.losses.iter().map(
         |loss| json!({ "seed": loss.seed, "records": loss.records, "detail": loss.detail, "command": repeat.command(loss.seed) }),
     );
@@ -69,6 +71,7 @@ pub(crate) fn of_batch<const N: usize>(batch: &Batch, repeat: &Repeat, more: [(&
     let mut object = json!({
         "seeds": batch.seeds,
         "failed": batch.failed,
+        "verdict": verdict::json(verdict),
         "losses": losses.collect::<Vec<_>>(),
         "refusing": batch.refusing,
         "repeats": repeats.collect::<Vec<_>>(),
@@ -93,7 +96,7 @@ pub(crate) fn line_of(batch: &Batch) -> String {
     let some_counts: Map<_, _> =
         batch.counts.iter().filter(|(_, count)| *count > 0).map(|(name, count)| (name.to_owned(), json!(count))).collect();
     let failures = batch.failures.iter().map(|it| json!([it.seed, it.check, it.detail, batch.lengths.get(&it.seed)]));
-    let failure_kinds = batch.failures_with_kinds().map(|(_, kind)| kind.and_then(StoredKind::new));
+    let failure_kinds = batch.failures_with_kinds().map(|(_, kind)| kind.map(StoredKind::new));
     let losses = batch.losses.iter().map(|it| json!([it.seed, it.records, it.detail]));
     let waits = batch.waits.iter().map(|it| json!([it.seed, it.length.0, it.detail]));
     let repeats = batch.repeats.iter().map(|it| json!([it.seed, it.stored, it.read]));
@@ -126,24 +129,25 @@ pub(crate) fn line_of(batch: &Batch) -> String {
 enum StoredKind {
     Violation(String),
     WrongCount(String),
+    /// Any other kind, by its name.
+    Rule(String),
 }
 
 impl StoredKind {
-    /// Returns `None` for failure kinds that arise only from services and custom checks, because `explore` runs neither.
-    fn new(kind: &FailureKind) -> Option<Self> {
+    fn new(kind: &FailureKind) -> Self {
         match kind {
-            FailureKind::Violation(kind) => Some(Self::Violation(kind.clone())),
-            FailureKind::WrongCount(name) => Some(Self::WrongCount(name.clone())),
-            _ => None,
+            FailureKind::Violation(kind) => Self::Violation(kind.clone()),
+            FailureKind::WrongCount(name) => Self::WrongCount(name.clone()),
+            other => Self::Rule(other.name().to_owned()),
         }
     }
-}
 
-impl From<StoredKind> for FailureKind {
-    fn from(kind: StoredKind) -> Self {
-        match kind {
-            StoredKind::Violation(kind) => Self::Violation(kind),
-            StoredKind::WrongCount(name) => Self::WrongCount(name),
+    /// Returns `None` for a kind that this version does not know.
+    fn into_kind(self) -> Option<FailureKind> {
+        match self {
+            Self::Violation(kind) => Some(FailureKind::Violation(kind)),
+            Self::WrongCount(name) => Some(FailureKind::WrongCount(name)),
+            Self::Rule(name) => FailureKind::from_name(&name),
         }
     }
 }
@@ -184,11 +188,11 @@ pub(crate) fn read_line(text: &str) -> Result<Batch, String> {
     batch.seeds = batch.done.len() as u64;
     let mut kinds = line.failure_kinds.into_iter();
     for (seed, check, detail, events) in line.failures {
-        let names = CLAIMS.iter().map(|claim| claim.name).chain([COUNTS]);
+        let names = CLAIMS.iter().map(|claim| claim.name).chain(RULES);
         let check = names.into_iter().find(|name| *name == check).ok_or_else(|| format!("unknown check `{check}`"))?;
         let failure = Failure { seed, check, detail };
-        match kinds.next().flatten() {
-            Some(kind) => batch.add_failure(failure, kind.into()),
+        match kinds.next().flatten().and_then(StoredKind::into_kind) {
+            Some(kind) => batch.add_failure(failure, kind),
             None => batch.failures.push(failure),
         }
         batch.lengths.extend(events.map(|events| (seed, events)));
@@ -218,6 +222,8 @@ pub(crate) fn read_line(text: &str) -> Result<Batch, String> {
 
 #[cfg(test)]
 mod tests {
+    use tribunal::trial::batch::COUNTS;
+
     use super::*;
 
     #[test]

@@ -3,12 +3,13 @@
 use std::ops::{ControlFlow, Range};
 
 use serde_json::{Value, json};
+use tribunal::FailureReason;
 use tribunal::check::{CheckResult, Status};
 use tribunal::choice::Luck;
 use tribunal::event::counted;
 use tribunal::scenario::{CountSpec, Expectation, Scenario};
 use tribunal::trial::explore::{Plan, explore};
-use tribunal::trial::{self, Outcome, Trial};
+use tribunal::trial::{Outcome, Trial};
 
 use super::super::problem::Problem;
 
@@ -134,7 +135,7 @@ impl ShownRule {
     /// Returns the ways in which the run differs from the scenario's expectations. With `--seeds`, an alternative must pass with every
     /// seed. The original failure does not have to occur with every seed, because random latencies may prevent it.
     pub(super) fn differences(&self) -> Vec<String> {
-        let mut wrong = differences(&self.scenario, &self.outcome);
+        let mut wrong = differences(&self.outcome);
         let missed = self.outcome.summary.faults.iter().filter(|fault| !fault.is_random && fault.effect.was_missed);
         wrong.extend(missed.map(|fault| format!("the target of this fault matched no process: {}", fault.text)));
         if let Some(Many { first_unmet: Some((seed, what)), .. }) = self.many.as_ref().filter(|_| self.rule.is_some()) {
@@ -185,7 +186,7 @@ impl Many {
         let scenario = scenario.with_randomness(Luck::Seeded)?;
         let one = |seed| {
             let outcome = Trial::of(&scenario).keep_trace(false).run(seed);
-            if outcome.met == Some(true) { None } else { Some(differences(&scenario, &outcome).join("; ")) }
+            if outcome.met == Some(true) { None } else { Some(differences(&outcome).join("; ")) }
         };
         let mut many = Self { seeds: 0, met: 0, first_unmet: None };
         explore(&Plan::of(seeds.clone()), one, |seed, unmet| {
@@ -203,21 +204,12 @@ impl Many {
     }
 }
 
-fn differences(scenario: &Scenario, outcome: &Outcome) -> Vec<String> {
-    let expected = scenario.expectation().map(|expectation| expectation.violated.as_slice()).unwrap_or_default();
-    let found = |name: &str| outcome.checks.iter().any(|check| check.name == name && is_violated(check));
-    let mut wrong: Vec<String> = expected
-        .iter()
-        .filter(|name| !found(name))
-        .map(|name| format!("{name} was expected to be violated, but it was not"))
-        .collect();
-    for check in trial::failures(scenario, &outcome.checks) {
-        wrong.push(format!("{} was expected to pass: {}", check.name, check.detail));
-    }
-    if outcome.met != Some(true) && wrong.is_empty() {
-        wrong.push("the counts differ from the expected values".to_owned());
-    }
-    wrong
+fn differences(outcome: &Outcome) -> Vec<String> {
+    let describe = |failure: &FailureReason| match failure.is_violated_check() {
+        true => format!("{} was expected to pass: {}", failure.check, failure.detail),
+        false => failure.summary.clone(),
+    };
+    outcome.verdict.failures.iter().map(describe).collect()
 }
 
 fn is_violated(check: &CheckResult) -> bool {

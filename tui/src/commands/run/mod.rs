@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use tribunal::scenario::Scenario;
 use tribunal::sim::host::HostKind;
+use tribunal::sim::report::FaultEffect;
 use tribunal::time::Duration;
 use tribunal::trace::metrics;
 use tribunal::trial::{Outcome, Trial};
@@ -56,7 +57,7 @@ pub(crate) struct Run {
     /// Print the long report with every event.
     #[arg(long, conflicts_with_all = ["quiet", "json"])]
     all: bool,
-    /// Treat warnings as failures.
+    /// Exit with status 1 if there is any warning or problem, even if the scenario has no expectation.
     #[arg(long)]
     strict: bool,
     /// Also run each of the scenario's alternatives (`[[rules]]`).
@@ -111,7 +112,11 @@ impl Run {
         let started = Stopwatch::start();
         let outcome = Trial::of(scenario).host(host).keep_trace(keep_trace).with_client_summary().run(seed);
         let wall_us = started.elapsed().0;
-        if let Some(missed) = outcome.summary.faults.iter().find(|fault| !fault.is_random && fault.effect.was_missed) {
+        // A target that matches no process is an error in the scenario, which has its own exit status.
+        let is_missed = |fault: &&FaultEffect| {
+            fault.effect.was_missed && outcome.verdict.failures.iter().any(|failure| failure.subject == fault.text)
+        };
+        if let Some(missed) = outcome.summary.faults.iter().filter(|fault| !fault.is_random).find(is_missed) {
             let help = "a target such as leader(orders-0) is resolved from the latest committed metadata when the fault fires";
             return Err(Problem::with_help(format!("the target of this fault matched no process: {}", missed.text), help));
         }
@@ -139,12 +144,13 @@ impl Run {
             history::write(path, &trace.events, &scenario.drawn(seed).promises())?;
         }
         let strict_failure = self.strict && !outcome.warnings.is_empty();
-        Ok(if outcome.met == Some(false) || strict_failure { ExitVerdict::NotMet } else { ExitVerdict::Met })
+        Ok(if strict_failure { ExitVerdict::NotMet } else { (&outcome.verdict).into() })
     }
 
     fn print(&self, scenario: &Scenario, outcome: &Outcome) -> Result<(), Problem> {
         let command = self.options.command_as_typed(&scenario.settings);
         let report = Report { scenario, outcome, command, printer: Printer::stdout() };
+        report.print_problems()?;
         match outcome.trace.as_ref().filter(|_| !self.quiet) {
             None => report.print_result(true),
             Some(trace) if self.all => report.print_long(trace, Events::All),

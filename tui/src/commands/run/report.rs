@@ -1,7 +1,7 @@
 //! The text that `tribunal run` prints: what happened, the cause, the fix and the result.
 
 use tribunal::check::loss::Verdict;
-use tribunal::check::{Account, CheckResult, Status, claim};
+use tribunal::check::{CheckResult, Status, claim};
 use tribunal::event::{Acks, counted};
 use tribunal::ids::Step;
 use tribunal::scenario::{LeftOut, ProducerSpec, Scenario, ScenarioKind, embedded};
@@ -13,8 +13,8 @@ use tribunal::trial::Outcome;
 
 use super::printer::{Color, Printer};
 use crate::commands::distances::DistanceCosts;
-use crate::commands::output;
 use crate::commands::problem::Problem;
+use crate::commands::{output, verdict};
 
 /// The checks that report a lost record, with the strongest guarantee first.
 const LOSS_CHECKS: [&str; 2] = ["acks-all-durable", "any-ack-durable"];
@@ -37,11 +37,16 @@ pub(super) struct Report<'a> {
 }
 
 impl Report<'_> {
+    /// Prints the problems that the rest of the report or the exit status would not make obvious.
+    pub(super) fn print_problems(&self) -> Result<(), Problem> {
+        verdict::leading_problems(&self.outcome.verdict).try_for_each(|problem| self.printer.row(Color::Bad, "Problem: ", &problem))
+    }
+
     /// Prints the default report, which is the same on a terminal and in a pipe.
     pub(super) fn print_short(&self, trace: &Trace, lists_checks: bool) -> Result<(), Problem> {
         self.print_heading(embedded(&self.scenario.name).is_none())?;
         let violated: Vec<&CheckResult> = self.violated().collect();
-        let lost = self.outcome.account.as_ref().map_or(0, Account::lost_records);
+        let lost = self.outcome.verdict.lost_records;
         // A loss is explained even if the settings of the run do not guarantee durability.
         let is_loss = |check: &&CheckResult| lost > 0 && check.place.is_some() && check.step.is_some();
         let loss = LOSS_CHECKS.iter().filter_map(|name| self.outcome.check(name)).find(is_loss);
@@ -85,8 +90,11 @@ impl Report<'_> {
             let (events, hash, seed) = (counted(outcome.summary.events, "event"), outcome.hash, outcome.seed);
             printer.text(Color::Faint, &format!("{events}, hash {hash:016x}, seed {seed:#x}, version {PROGRAM}"))?;
         }
-        for warning in &outcome.warnings {
-            printer.row(Color::Warning, "warning: ", warning)?;
+        for warning in &outcome.verdict.warnings {
+            printer.row(Color::Warning, "warning: ", &output::in_line(warning))?;
+        }
+        for part in &outcome.verdict.not_tested {
+            printer.row(Color::Plain, "Not tested: ", &output::in_line(part))?;
         }
         let counts = &outcome.counts;
         let pending = counts.sends.saturating_sub(counts.acked + counts.unknown + counts.failed);
@@ -95,7 +103,8 @@ impl Report<'_> {
         }
         printer.text(Color::Plain, &measurements(scenario, outcome))?;
         printer.text(Color::Plain, &self.check_counts())?;
-        let has_problem = self.violated().next().is_some() || outcome.account.as_ref().is_some_and(|it| it.lost_records() > 0);
+        let has_problem =
+            self.violated().next().is_some() || outcome.verdict.lost_records > 0 || !outcome.verdict.failures.is_empty();
         let color = match outcome.met {
             Some(false) => Color::Bad,
             _ if has_problem => Color::Warning,
@@ -183,10 +192,10 @@ impl Report<'_> {
                 self.printer.text(Color::Plain, &format!("\n{summary}"))?;
             }
         }
-        if self.outcome.stored_again > 0 {
+        if self.outcome.verdict.duplicate_records > 0 {
             self.printer.text(
                 Color::Warning,
-                &format!("\nDuplicates: the logs contain {}", counted(self.outcome.stored_again, "duplicate record")),
+                &format!("\nDuplicates: the logs contain {}", counted(self.outcome.verdict.duplicate_records, "duplicate record")),
             )?;
         }
         if let Some(costs) = DistanceCosts::of(&self.scenario.geography, Some(trace)) {

@@ -1,24 +1,16 @@
-//! The optional expectations of a test, in addition to the default checks: `--count`, `--each`, `--expect` and `--within`.
+//! Parses the options that add requirements to a test: `--count`, `--each` and `--expect`.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration as Wait;
 
-use serde_json::{Value, json};
-use tribunal::event::{Names, counted};
-use tribunal::time::Duration;
-use tribunal_serve::application::{Applications, Compared, Contents, Findings};
+use tribunal_serve::application::Contents;
 
-use crate::commands::output::in_line;
 use crate::commands::problem::Problem;
-
-/// The maximum number of mismatched record keys that a failure message lists.
-const NAMED: usize = 3;
 
 /// The expected number of records in a topic, such as `orders=400`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Count {
     pub(super) topic: String,
-    records: u64,
+    pub(super) records: u64,
 }
 
 /// The expectation that each record in one topic produces one record in another topic, such as `orders=parcels`.
@@ -38,16 +30,8 @@ pub(super) struct LastValues {
 /// The expected last values of a topic's keys, loaded from the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Wanted {
-    topic: String,
-    values: Contents,
-}
-
-/// The result of evaluating one expectation.
-pub(super) struct Judged {
-    /// A description of the expectation, such as `orders has 400 records`.
-    pub(super) expected: String,
-    /// The failure message, or `None` if the expectation passed.
-    pub(super) instead: Option<String>,
+    pub(super) topic: String,
+    pub(super) values: Contents,
 }
 
 impl Count {
@@ -56,15 +40,6 @@ impl Count {
         let (topic, records) = parts.filter(|(topic, _)| !topic.is_empty()).ok_or("expected TOPIC=RECORDS, such as orders=400")?;
         Ok(Self { topic: topic.to_owned(), records })
     }
-
-    pub(super) fn judge(&self, applications: &Applications, names: &Names) -> Judged {
-        let found = applications.count(names, &self.topic);
-        Judged {
-            expected: format!("{} has {}", self.topic, counted(self.records, "record")),
-            instead: (found != self.records)
-                .then(|| format!("{} has {} instead of {}", self.topic, counted(found, "record"), self.records)),
-        }
-    }
 }
 
 impl Each {
@@ -72,30 +47,6 @@ impl Each {
         let parts = text.split_once('=').filter(|(from, to)| !from.is_empty() && !to.is_empty() && from != to);
         let (from, to) = parts.ok_or("expected TOPIC=TOPIC with two different topics, such as orders=parcels")?;
         Ok(Self { from: from.to_owned(), to: to.to_owned() })
-    }
-
-    /// Evaluates the expectation. If `may_repeat` is set, an input record may produce several output records (at-least-once
-    /// processing).
-    pub(super) fn judge(&self, applications: &Applications, names: &Names, may_repeat: bool) -> Judged {
-        self.judge_compared(&applications.compare(names, &self.from, &self.to), may_repeat)
-    }
-
-    pub(super) fn judge_compared(&self, compared: &Compared, may_repeat: bool) -> Judged {
-        let Self { from, to } = self;
-        let one = if may_repeat { "at least one" } else { "one" };
-        let instead = match compared.read {
-            // An empty input topic tests nothing, so the expectation must fail.
-            0 => Some(format!("{from} has no records, so there is nothing to compare with {to}")),
-            _ if compared.is_one_each(may_repeat) => None,
-            _ => {
-                let differences = compared.differences(may_repeat).join("; ");
-                Some(format!("expected {one} record in {to} for each record in {from}, but found {}", in_line(&differences)))
-            }
-        };
-        Judged {
-            expected: format!("{to} has {one} record for each of the {} in {from}", counted(compared.read, "record")),
-            instead,
-        }
     }
 }
 
@@ -135,58 +86,6 @@ impl LastValues {
     }
 }
 
-impl Wanted {
-    pub(super) fn judge(&self, applications: &Applications, names: &Names) -> Judged {
-        let found = applications.contents(names, &self.topic);
-        let text = |bytes: &[u8]| in_line(&String::from_utf8_lossy(bytes)).into_owned();
-        let mut differences = Vec::new();
-        for (key, value) in &self.values {
-            match found.get(key) {
-                Some(other) if other == value => {}
-                Some(other) => differences.push(format!("{} is {} instead of {}", text(key), text(other), text(value))),
-                None => differences.push(format!("{} is missing", text(key))),
-            }
-        }
-        let unknown = found.keys().filter(|key| !self.values.contains_key(*key));
-        differences.extend(unknown.map(|key| format!("{} is unexpected", text(key))));
-        let without_key = applications.without_key(names, &self.topic);
-        if without_key > 0 {
-            differences.push(format!("found {} without a key", counted(without_key, "record")));
-        }
-        let named = differences.iter().take(NAMED).map(String::as_str).collect::<Vec<_>>().join("; ");
-        let more = differences.len().saturating_sub(NAMED);
-        let more = if more > 0 { format!("; and {more} more") } else { String::new() };
-        Judged {
-            expected: format!("the last values of {} in {} are as expected", counted(self.values.len(), "key"), self.topic),
-            instead: (!differences.is_empty())
-                .then(|| format!("the last values in {} are not as expected: {named}{more}", self.topic)),
-        }
-    }
-}
-
-/// Checks that no write waited longer than `limit` for its response, and that no record waited longer than `limit` for its offset
-/// to be committed.
-pub(super) fn judge_waits(limit: Wait, findings: &Findings) -> Judged {
-    let limit = Duration(u64::try_from(limit.as_micros()).unwrap_or(u64::MAX));
-    let slowest = findings.slowest.iter().max_by_key(|(_, wait)| **wait).filter(|(_, wait)| **wait > limit);
-    let instead = if findings.longest_wait > limit {
-        Some(format!("a write waited {} for its response", seconds(findings.longest_wait)))
-    } else {
-        slowest.map(|(group, wait)| format!("a record waited {} for group {} to commit its offset", seconds(*wait), in_line(group)))
-    };
-    Judged { expected: format!("no wait exceeded {}", seconds(limit)), instead }
-}
-
-pub(super) fn seconds(time: Duration) -> String {
-    format!("{:.1} s", Wait::from_micros(time.0).as_secs_f64())
-}
-
-impl Judged {
-    pub(super) fn json(&self) -> Value {
-        json!({ "expected": self.expected, "met": self.instead.is_none(), "instead": self.instead })
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -197,12 +96,5 @@ mod tests {
         assert!(Count::read("orders").is_err() && Count::read("=4").is_err() && Count::read("orders=many").is_err());
         assert!(LastValues::read("stock=").is_err() && LastValues::read("stock=-").is_ok_and(|wanted| wanted.is_standard_input()));
         assert!(Each::read("orders=parcels").is_ok() && Each::read("orders=orders").is_err() && Each::read("orders").is_err());
-    }
-
-    #[test]
-    fn the_longest_wait_decides() {
-        let findings = Findings { longest_wait: Duration::from_millis(3_300), ..Findings::default() };
-        assert_eq!(judge_waits(Wait::from_secs(4), &findings).instead, None);
-        assert_eq!(judge_waits(Wait::from_secs(3), &findings).instead, Some("a write waited 3.3 s for its response".to_owned()));
     }
 }

@@ -5,9 +5,9 @@ mod answers;
 mod expected;
 mod foreground;
 mod process;
+mod report;
 mod two;
 mod user;
-mod verdict;
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -17,13 +17,15 @@ use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::time::Duration as Wait;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use tribunal::event::counted;
 use tribunal::live::outside::Gate;
 use tribunal::live::{ClusterText, Live};
 use tribunal::scenario::{Scenario, When};
 use tribunal::time::{Duration, Timestamp};
-use tribunal_serve::application::{Seen, Watched};
+use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason, Requirements, Verdict};
+use tribunal_serve::application::{Seen, TopicRecords, Watched};
 use tribunal_serve::{Advertised, Caller, Listen, Opened};
 
 use super::pair::thread::LineEnd;
@@ -32,7 +34,7 @@ use super::problem::Problem;
 use super::serve::{print_refusals, without_effect};
 use super::{ExitVerdict, output, replay, source};
 use answers::HarmedAnswers;
-use expected::{Count, Each, Judged, LastValues, Wanted};
+use expected::{Count, Each, LastValues, Wanted};
 use process::{Application, End, Interrupt};
 use two::TwoTests;
 
@@ -40,7 +42,8 @@ use two::TwoTests;
 /// records.
 ///
 /// The application receives the broker addresses in KAFKA_BOOTSTRAP_SERVERS and BOOTSTRAP_SERVERS. The exit status is 0 if the
-/// application succeeded, no record was lost, duplicated, reordered or left unread, and no transaction was left open.
+/// application succeeded, no record was lost, duplicated, reordered, skipped or left unread, no transaction was left open, and every
+/// fault fired.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "Example: tribunal test outage.toml -- python3 packer.py")]
 pub(crate) struct Test {
@@ -51,8 +54,8 @@ pub(crate) struct Test {
     /// WEST_BOOTSTRAP_SERVERS. Options must then specify a cluster, as in --each west/orders=east/west.orders.
     second: Option<String>,
     /// Allow this kind of problem without failing the test.
-    #[arg(long, value_name = "WHAT")]
-    allow: Vec<Allowed>,
+    #[arg(long, value_name = "WHAT", value_parser = allowances())]
+    allow: Vec<Allowance>,
     /// Expect a topic to contain this many records at the end, as in orders=400. Without this option, records that were never sent
     /// cannot be detected.
     #[arg(long, value_name = "TOPIC=RECORDS", value_parser = Count::read)]
@@ -108,45 +111,11 @@ pub(crate) struct Test {
     command: Vec<String>,
 }
 
-/// A kind of problem that `--allow` can exclude from the verdict.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Allowed {
-    /// An acknowledged record was lost.
-    Lost,
-    /// A record was resent and stored twice.
-    #[value(name = "duplicates", alias = "doubled")]
-    Doubled,
-    /// An input record of --each produced several output records (at-least-once processing).
-    #[value(name = "reprocessed", alias = "again")]
-    Again,
-    /// A record was stored after a later record from the same producer.
-    #[value(name = "reordered", alias = "disorder")]
-    Disorder,
-    /// Records with the same key were stored in several partitions.
-    Scattered,
-    /// A consumer group had not committed all records by the end of the test.
-    Unread,
-    /// A transaction was neither committed nor aborted.
-    Open,
-    /// A fault in the scenario never fired, because the application exited first.
-    Unused,
-}
-
-impl Allowed {
-    /// Returns the name that [`Findings::complaints`](tribunal_serve::application::Findings::complaints) uses for this kind of
-    /// problem.
-    fn word(self) -> &'static str {
-        match self {
-            Self::Lost => "lost",
-            Self::Doubled => "doubled",
-            Self::Again => "again",
-            Self::Disorder => "disorder",
-            Self::Scattered => "scattered",
-            Self::Unread => "unread",
-            Self::Open => "open",
-            Self::Unused => "unused",
-        }
-    }
+/// Returns the parser for `--allow`, which lists the kinds of problems in `--help`.
+fn allowances() -> impl TypedValueParser<Value = Allowance> {
+    let value = |kind: Allowance| PossibleValue::new(kind.name()).help(kind.description()).aliases(kind.former_name());
+    PossibleValuesParser::new(Allowance::ALL.map(value))
+        .try_map(|name| Allowance::from_name(&name).ok_or("unknown kind of problem"))
 }
 
 /// The time for which the cluster keeps running after the application exits, so that in-flight responses and replication can
@@ -180,11 +149,13 @@ struct UnderTest {
 
 /// The verdict for one cluster.
 struct Told {
-    is_met: bool,
+    verdict: Verdict,
     rows: String,
-    conclusion: String,
     json: serde_json::Value,
 }
+
+/// The input records of an `--each` whose input topic is in the other cluster.
+type InputElsewhere = (TopicRecords, Each);
 
 /// Returns a variable's name for a specific cluster. For example, `KAFKA_BOOTSTRAP_SERVERS` becomes `WEST_BOOTSTRAP_SERVERS` for
 /// the cluster `west`.
@@ -288,9 +259,9 @@ impl Test {
         under.seen.borrow_mut().end_of_command();
         under.settle(&end);
         let told = self.judge(&mut under, (scenario, wanted), Vec::new(), (round.seed, end, took));
-        output::line(&if self.json { told.json.to_string() } else { format!("{}\n{}", told.rows, told.conclusion) })?;
-        self.keep(&mut under.live, round, told.is_met)?;
-        Ok(told.is_met)
+        output::line(&if self.json { told.json.to_string() } else { format!("{}\n{}", told.rows, told.verdict.conclusion()) })?;
+        self.keep(&mut under.live, round, told.verdict.is_passed())?;
+        Ok(told.verdict.is_passed())
     }
 
     /// Starts a cluster and opens its brokers' ports. `line` is the link to the other cluster, if there are two clusters.
@@ -342,62 +313,51 @@ impl Test {
         Application::start(&self.command, variables, Wait::from_secs(self.timeout), self.json, (caller, interrupt))
     }
 
-    /// Computes the verdict for one cluster. `copies` contains the results of the expectations that compare this cluster's topics
-    /// with the other cluster's topics.
+    /// Returns the requirements that the options specify for one cluster.
+    fn requirements(&self, wanted: &[Wanted], across: Vec<InputElsewhere>) -> Requirements {
+        let all = self.allow.iter().copied().fold(Requirements::default(), Requirements::allow);
+        let all = self.count.iter().fold(all, |all, count| all.count(&count.topic, count.records));
+        let all = self.each.iter().fold(all, |all, each| all.each(&each.from, &each.to));
+        let all =
+            across.into_iter().fold(all, |all, (input, Each { from, to })| all.each_of(input, two::topic_of(&to), [&from, &to]));
+        let all = wanted.iter().fold(all, |all, wanted| all.last_values(&wanted.topic, wanted.values.clone()));
+        self.within.into_iter().fold(all, |all, limit| all.within(Duration(u64::try_from(limit.as_micros()).unwrap_or(u64::MAX))))
+    }
+
+    /// Computes the verdict for one cluster. `across` contains the input records of each `--each` whose input topic is in the other
+    /// cluster.
     fn judge(
         &self,
         under: &mut UnderTest,
         (scenario, wanted): (Option<&Scenario>, &[Wanted]),
-        copies: Vec<Judged>,
+        across: Vec<InputElsewhere>,
         (seed, end, took): (u64, End, Wait),
     ) -> Told {
         let (effects, mut answers) = (under.live.fault_effects(), std::mem::take(&mut under.answers));
         for answer in &mut answers {
             answer.count = effects.get(usize::from(answer.fault.0)).map_or(0, |fault| fault.effect.answers());
         }
-        let (seen, names) = (under.seen.borrow(), under.live.names());
-        let mut notes = under.caller.take_notes();
+        let seen = under.seen.borrow();
+        let cluster = scenario.filter(|_| self.second.is_some()).map_or("kafka", |scenario| &scenario.name);
+        let address = variable_of(cluster, "KAFKA_BOOTSTRAP_SERVERS");
+        let mut verdict = seen.verdict(&under.live, (scenario, &self.answer), &address, &self.requirements(wanted, across));
+        if !end.is_success() {
+            let summary = if end == End::Interrupted { "the test was interrupted" } else { "the application failed" };
+            verdict.fail_first(FailureReason::new("command", FailureKind::ApplicationFailed, summary));
+        }
+        verdict.warnings.extend(under.caller.take_notes());
         let connected = seen.connected.iter().flatten().cloned().collect::<Vec<_>>().join(", ");
         if !connected.is_empty() {
-            notes.push(format!(
+            verdict.warnings.push(format!(
                 "these clients were terminated because they were still connected after the application exited: {}",
                 output::in_line(&connected)
             ));
         }
         let keys = scenario.into_iter().flat_map(without_effect);
-        notes.extend(keys.map(|key| format!("this Kafka setting has no effect in the simulator: {key}")));
-        let applications = &seen.applications;
-        let findings = applications.findings(names);
-        let (refusals, untried) = (seen.refusals.counted(), seen.refusals.untried(scenario));
-        let expected = self.count.iter().map(|count| count.judge(applications, names));
-        let may_repeat = self.allow.contains(&Allowed::Again);
-        let expected = expected.chain(self.each.iter().map(|each| each.judge(applications, names, may_repeat))).chain(copies);
-        let expected = expected.chain(wanted.iter().map(|wanted| wanted.judge(applications, names)));
-        let expected = expected.chain(self.within.map(|limit| expected::judge_waits(limit, &findings))).collect();
-        let faults = scenario.map_or_else(Vec::new, |scenario| scenario.faults.iter().map(|fault| fault.text.clone()).collect());
-        let (has_chaos, is_cut_short) = (scenario.is_some_and(|scenario| scenario.chaos.is_some()), seen.is_cut_short);
-        let variable = scenario.filter(|_| self.second.is_some()).map_or("kafka", |scenario| &scenario.name);
-        let never_connected = format!(
-            "the application never connected to {}, so nothing was tested",
-            variable_of(variable, "KAFKA_BOOTSTRAP_SERVERS")
-        );
-        let allowed = &self.allow;
-        let report = verdict::Report {
-            findings,
-            is_cut_short,
-            expected,
-            faults,
-            has_chaos,
-            answers,
-            refusals,
-            untried,
-            end,
-            took,
-            allowed,
-            never_connected,
-        };
-        let rows = notes.iter().map(|note| format!("note: {note}\n")).chain([report.rows()]).collect();
-        Told { is_met: report.is_met(), rows, conclusion: report.conclusion(), json: report.json(seed, &notes) }
+        verdict.warnings.extend(keys.map(|key| format!("this Kafka setting has no effect in the simulator: {key}")));
+        let (findings, account) = (seen.applications.findings(under.live.names()), seen.applications.summary());
+        let report = report::Report { verdict: &verdict, findings, account, answers, refusals: seen.refusals.counted(), end, took };
+        Told { rows: report.rows(), json: report.json(seed), verdict }
     }
 
     /// Writes the `--record` and `--session` files if this repetition of the test is the one that should be saved.

@@ -5,16 +5,17 @@ use std::sync::Arc;
 use serde_json::{Map, Value, json};
 use tribunal::live::Live;
 use tribunal::scenario::Scenario;
+use tribunal::{FailureKind, FailureReason, Verdict};
 use tribunal_serve::Caller;
 
-use super::expected::{Each, Judged, LastValues, Wanted};
+use super::expected::{Each, LastValues, Wanted};
 use super::process::{End, Interrupt};
-use super::{Allowed, Round, Test, Told, UnderTest};
-use crate::commands::output;
+use super::{InputElsewhere, Round, Test, Told, UnderTest};
 use crate::commands::pair::thread::{ClusterThread, Hosted, LineEnd, rest, start_both};
 use crate::commands::pair::{self, ClusterAddress, file_of};
 use crate::commands::problem::Problem;
 use crate::commands::serve::print_refusals;
+use crate::commands::{output, verdict};
 
 impl Hosted for UnderTest {
     fn live(&mut self) -> &mut Live {
@@ -78,10 +79,10 @@ impl TwoTests {
         }
         let mut told = Vec::new();
         for (index, (cluster, part)) in clusters.iter().zip(self.parts.clone()).enumerate() {
-            let (copies, end) = (self.judge_copies(&clusters, index)?, end.clone());
+            let (across, end) = (self.inputs_for(&clusters, index)?, end.clone());
             told.push(
                 cluster.ask(move |under| {
-                    part.test.judge(under, (Some(&part.scenario), &part.wanted), copies, (round.seed, end, took))
+                    part.test.judge(under, (Some(&part.scenario), &part.wanted), across, (round.seed, end, took))
                 })?,
             );
         }
@@ -116,50 +117,55 @@ impl TwoTests {
         }
     }
 
-    /// Evaluates the `--each` expectations whose output topic is in the cluster `index` and whose input topic is in the other
+    /// Returns the input records of each `--each` whose output topic is in the cluster `index` and whose input topic is in the other
     /// cluster.
-    fn judge_copies(&self, [west, east]: &[ClusterThread<UnderTest>; 2], index: usize) -> Result<Vec<Judged>, Problem> {
-        let (from, to) = if index == 0 { (east, west) } else { (west, east) };
-        let records = |cluster: &ClusterThread<UnderTest>, named: &str| {
-            let topic = named.split_once('/').map_or(named, |(_, topic)| topic).to_owned();
-            cluster.ask(move |under| under.seen.borrow().applications.records(under.live.names(), &topic))
+    fn inputs_for(&self, [west, east]: &[ClusterThread<UnderTest>; 2], index: usize) -> Result<Vec<InputElsewhere>, Problem> {
+        let from = if index == 0 { east } else { west };
+        let input = |each: &Each| {
+            let topic = topic_of(&each.from).to_owned();
+            Ok((from.ask(move |under| under.seen.borrow().applications.records(under.live.names(), &topic))?, each.clone()))
         };
-        let may_repeat = self.whole.allow.contains(&Allowed::Again);
-        let copies = self.across.iter().filter(|(source, _)| *source != index);
-        copies
-            .map(|(_, each)| Ok(each.judge_compared(&records(from, &each.from)?.compare(&records(to, &each.to)?), may_repeat)))
-            .collect()
+        self.across.iter().filter(|(source, _)| *source != index).map(|(_, each)| input(each)).collect()
     }
 
     /// Prints the verdicts of both clusters. Returns whether the test passed.
     fn print(&self, clusters: &[ClusterThread<UnderTest>; 2], told: &[Told], seed: u64) -> Result<bool, Problem> {
         let named = || clusters.iter().map(|cluster| &cluster.name).zip(told);
-        let mut reasons: Vec<String> =
-            named().filter(|(_, told)| !told.is_met).map(|(name, _)| format!("the test failed in cluster {name}")).collect();
+        let mut verdict = Verdict::of_clusters(named().map(|(name, told)| (name.as_str(), &told.verdict)));
         let has_line_fault = self.pair.iter().any(|scenario| !scenario.line_faults().is_empty());
-        if has_line_fault && !clusters.iter().any(ClusterThread::is_line_crossed) && !self.whole.allow.contains(&Allowed::Unused) {
+        if has_line_fault && !clusters.iter().any(ClusterThread::is_line_crossed) {
             let [west, east] = clusters.each_ref().map(|cluster| &cluster.name);
-            reasons.push(format!(
+            let summary = format!(
                 "no application used the link between the clusters, so the fault on that link tested nothing (a client of \
                  {west} uses the link if its client.id starts with `{east}-`)"
-            ));
+            );
+            verdict.failures.push(FailureReason::new("faults", FailureKind::FaultNotFired, summary));
+            verdict.allow(&self.whole.allow);
         }
         if self.whole.json {
             let each: Map<String, Value> = named().map(|(name, told)| (name.clone(), told.json.clone())).collect();
-            output::line(&json!({ "met": reasons.is_empty(), "seed": seed, "reasons": reasons, "clusters": each }).to_string())?;
-            return Ok(reasons.is_empty());
+            let reasons: Vec<&str> = verdict.failures.iter().map(|failure| failure.summary.as_str()).collect();
+            let (met, whole) = (verdict.is_passed(), verdict::json(&verdict));
+            output::line(&json!({ "met": met, "verdict": whole, "seed": seed, "reasons": reasons, "clusters": each }).to_string())?;
+            return Ok(met);
         }
         for (name, told) in named() {
             // Indent each cluster's verdict, so that the overall verdict on the last line is the only one that is not indented.
-            output::line(&format!("\n{name}\n{}\n  {:<10} {}", told.rows.trim_matches('\n'), "verdict", told.conclusion))?;
+            output::line(&format!(
+                "\n{name}\n{}\n  {:<10} {}",
+                told.rows.trim_matches('\n'),
+                "verdict",
+                told.verdict.conclusion()
+            ))?;
         }
-        output::line(&if reasons.is_empty() {
-            "\nPASSED: the test passed in both clusters".to_owned()
-        } else {
-            format!("\nFAILED: {}", reasons.join("; "))
-        })?;
-        Ok(reasons.is_empty())
+        output::line(&format!("\n{}", verdict.conclusion()))?;
+        Ok(verdict.is_passed())
     }
+}
+
+/// Removes the cluster from a name such as `east/orders`.
+pub(super) fn topic_of(named: &str) -> &str {
+    named.split_once('/').map_or(named, |(_, topic)| topic)
 }
 
 /// Assigns each option to the cluster that it refers to. Returns the `--each` expectations that span both clusters.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::Applications;
 use crate::check::account::history::SentContent;
 use crate::trace::Names;
-use tribunal_model::ids::TopicPartition;
+use tribunal_model::ids::{Step, TopicPartition};
 
 /// The maximum number of records that a comparison lists for each kind of difference.
 const NAMED: usize = 3;
@@ -69,6 +69,13 @@ impl Applications {
             named.number = named.number.min(number);
         }
         TopicRecords(records)
+    }
+
+    /// Returns the step at which the record named by a [`Mismatch`] was last sent to a topic.
+    #[must_use]
+    pub fn last_sent(&self, names: &Names, topic: &str, mismatch: &Mismatch) -> Option<Step> {
+        let stored = self.partitions_of(names, topic).flat_map(|partition| self.stored(partition));
+        stored.filter(|sent| String::from_utf8_lossy(sent.name()) == mismatch.name).map(SentContent::last_step).max()
     }
 
     /// Returns the number of application records that are visible to consumers of a topic.

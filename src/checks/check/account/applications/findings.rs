@@ -3,13 +3,28 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Applications, readable, visible};
+use crate::check::Place;
 use crate::check::account::Missing;
 use crate::check::account::history::SentContent;
 use crate::check::account::losses::Losses;
 use crate::trace::Names;
-use tribunal_model::event::{FaultIndex, TransactionState, is_internal};
-use tribunal_model::ids::{Digest, Offset, PartitionIndex, TopicId, TopicPartition};
+use tribunal_model::event::{Acks, FaultIndex, TransactionState, is_internal, keys};
+use tribunal_model::ids::{Digest, Offset, PartitionIndex, Step, TopicId, TopicPartition};
 use tribunal_model::time::Duration;
+
+/// The maximum number of records that are named for each kind of problem.
+const EXAMPLES_MAX: usize = 3;
+/// The maximum number of characters that are shown of a record's key or value.
+const NAME_MAX: usize = 40;
+
+/// A record that is involved in a problem.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NamedRecord {
+    /// A phrase such as ``key `k838` at offset 18 of orders-0``.
+    pub description: String,
+    /// The step at which the record was last sent.
+    pub step: Option<Step>,
+}
 
 /// The results of a test of external applications.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -36,7 +51,7 @@ pub struct Findings {
     pub unread: BTreeMap<(String, String), u64>,
     /// The consumer groups that could be only partially checked, and the reason for each.
     pub unjudged: BTreeMap<String, &'static str>,
-    /// The longest time between a record becoming readable and its offset being committed, by consumer group.
+    /// The longest time that a record waited for each consumer group. See [`TopicLag`](crate::check::account::TopicLag).
     pub slowest: BTreeMap<String, Duration>,
     /// The IDs of the transactions that are still open.
     pub open: Vec<String>,
@@ -49,6 +64,8 @@ pub struct Findings {
     pub struck: BTreeSet<FaultIndex>,
     /// The faults that ended before any client connected.
     pub too_early: BTreeSet<FaultIndex>,
+    /// The first few records that each problem involves, by the keyword of its [`Complaint`].
+    pub examples: BTreeMap<&'static str, Vec<NamedRecord>>,
 }
 
 /// A problem that makes an application test fail unless the user explicitly allows it. The tuple holds a keyword that identifies
@@ -110,18 +127,29 @@ impl Applications {
             unjudged: self.reading.unjudged(),
             ..Findings::default()
         };
-        self.count_copies(names, &mut findings);
+        let (stored, duplicates) = self.duplicates();
+        findings.stored = stored;
+        let lost =
+            losses.into_iter().flat_map(|losses| losses.report(&self.checks.state.ledger)).filter(|lost| lost.acks != Acks::None);
+        for lost in lost.take(EXAMPLES_MAX) {
+            let example = self.name_record(names, Place::new(lost.partition, lost.offset), Some(lost.digest));
+            findings.examples.entry("lost").or_default().push(example);
+        }
+        for place in duplicates {
+            *findings.doubled.entry(names.partition(place.partition)).or_default() += 1;
+            self.add_example(names, "doubled", place, &mut findings);
+        }
         for partition in self.partitions() {
-            let disorder = self.history().map(|sends| {
-                let stored = self.stored(partition).map(|sent| sent.record.digest);
-                sends.disorder(partition, stored)
-            });
-            if let Some(disorder) = disorder.filter(|count| *count > 0) {
-                findings.disorder.insert(names.partition(partition), disorder);
+            let stored = self.stored_at(partition).map(|(offset, sent)| (offset, sent.record.digest));
+            for offset in self.history().map(|sends| sends.reordered(partition, stored)).unwrap_or_default() {
+                *findings.disorder.entry(names.partition(partition)).or_default() += 1;
+                self.add_example(names, "disorder", Place::new(partition, offset), &mut findings);
             }
         }
         findings.scattered = self.scattered_keys(names);
-        findings.slowest = self.reading.longest().map(|(group, longest)| (group.to_string(), longest)).collect();
+        let groups = self.checks.account().unwrap_or_default().readers.into_iter().filter(|reader| reader.is_group);
+        findings.slowest =
+            groups.filter_map(|group| Some((group.name, group.lag.iter().map(|lag| lag.longest_wait).max()?))).collect();
         self.judge_groups(names, &mut findings);
         let open = self.transactions.iter().filter(|(_, state)| **state == TransactionState::Ongoing);
         findings.open = open.map(|(id, _)| id.to_string()).collect();
@@ -137,41 +165,61 @@ impl Applications {
                 };
                 let unread: Vec<Offset> = readable(&self.checks, *partition, from..state.committed_end(*partition)).collect();
                 let Some(oldest) = unread.first() else { continue };
-                if let Some(waited) = self.reading.waited(group, *partition, *oldest, self.now) {
-                    let slowest = findings.slowest.entry(group.to_string()).or_default();
-                    *slowest = (*slowest).max(waited);
-                }
+                self.add_example(names, "unread", Place::new(*partition, *oldest), findings);
                 findings.unread.insert((group.to_string(), names.partition(*partition)), unread.len() as u64);
             }
         }
     }
 
-    /// Counts the stored records and the duplicates, which are records stored more often than they were sent. The duplicates of a
-    /// record without a key may be in different partitions.
-    fn count_copies(&self, names: &Names, findings: &mut Findings) {
-        let (state, Some(sends)) = (self.checks.state(), self.history()) else { return };
-        let mut copies = BTreeMap::<(TopicId, Digest), usize>::new();
+    fn add_example(&self, names: &Names, problem: &'static str, place: Place, findings: &mut Findings) {
+        let examples = findings.examples.entry(problem).or_default();
+        if examples.len() < EXAMPLES_MAX {
+            let digest = self.checks.state().committed(place.partition, place.offset).map(|record| record.digest);
+            examples.push(self.name_record(names, place, digest));
+        }
+    }
+
+    fn name_record(&self, names: &Names, Place { partition, offset }: Place, digest: Option<Digest>) -> NamedRecord {
+        let sent = digest.and_then(|digest| self.history()?.get(partition.topic, digest));
+        let content = sent.map(|sent| {
+            format!("{} `{}` at ", if sent.key().is_some() { "key" } else { "value" }, keys::readable(sent.name(), NAME_MAX))
+        });
+        let description = format!("{}offset {offset} of {}", content.unwrap_or_default(), names.partition(partition));
+        NamedRecord { description, step: sent.map(SentContent::last_step) }
+    }
+
+    /// Returns the number of stored records and the places of the duplicates, which are records stored more often than they were
+    /// sent. The duplicates of a record without a key may be in different partitions.
+    pub(super) fn duplicates(&self) -> (u64, Vec<Place>) {
+        let (mut stored, mut duplicates) = (0, Vec::new());
+        let (state, mut copies) = (self.checks.state(), BTreeMap::<(TopicId, Digest), usize>::new());
         for partition in self.partitions() {
             for offset in (0..state.committed_end(partition).0).map(Offset) {
                 let Some(record) = state.committed(partition, offset) else { continue };
-                let Some(sent) = sends.get(partition.topic, record.digest) else { continue };
-                findings.stored += 1;
+                let Some(sent) = self.history().and_then(|sends| sends.get(partition.topic, record.digest)) else { continue };
+                stored += 1;
                 // If an application writes a record again after its transaction was aborted, consumers see the record only once.
                 let copies = copies.entry((partition.topic, record.digest)).or_default();
                 let is_readable = visible(&self.checks, partition, offset..offset.next()).next().is_some();
                 *copies += usize::from(is_readable);
                 if is_readable && *copies > sent.times() {
-                    *findings.doubled.entry(names.partition(partition)).or_default() += 1;
+                    duplicates.push(Place::new(partition, offset));
                 }
             }
         }
+        (stored, duplicates)
     }
 
     /// Returns a partition's application records that have ever been visible to consumers, in offset order.
     pub(super) fn stored(&self, partition: TopicPartition) -> impl Iterator<Item = &SentContent> {
+        self.stored_at(partition).map(|(_, sent)| sent)
+    }
+
+    fn stored_at(&self, partition: TopicPartition) -> impl Iterator<Item = (Offset, &SentContent)> {
         let state = self.checks.state();
-        let visible = visible(&self.checks, partition, Offset::ZERO..state.committed_end(partition));
-        visible.filter_map(move |offset| self.history()?.get(partition.topic, state.committed(partition, offset)?.digest))
+        visible(&self.checks, partition, Offset::ZERO..state.committed_end(partition)).filter_map(move |offset| {
+            Some((offset, self.history()?.get(partition.topic, state.committed(partition, offset)?.digest)?))
+        })
     }
 
     fn scattered_keys(&self, names: &Names) -> BTreeMap<String, u64> {

@@ -13,17 +13,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::history::SendHistory;
 use super::sends::Sends;
 use crate::check::transactions::log::Fate;
-use crate::check::{CheckResult, Checks, Promises, Watched};
+use crate::check::{Account, CheckResult, Checks, Promises, Watched};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
-    ApiKey, ConnectionNumber, Event, Fact, FaultFact, FaultIndex, GroupFact, NetworkFact, ReplicaFact, TransactionFact,
-    TransactionState, TransactionalId,
+    ApiKey, ConnectionNumber, Event, Fact, FaultFact, FaultIndex, GroupFact, NetworkFact, TransactionFact, TransactionState,
+    TransactionalId,
 };
 use tribunal_model::ids::{Offset, ProcessId, TopicId, TopicPartition};
 use tribunal_model::time::Instant;
 
 pub use compared::{Compared, Contents, Mismatch, TopicRecords};
-pub use findings::{Complaint, Findings};
+pub use findings::{Complaint, Findings, NamedRecord};
 use reading::Reading;
 
 /// The state of the external applications, derived from a cluster's events.
@@ -88,6 +88,14 @@ impl Applications {
         &self.checks
     }
 
+    /// Returns the client summary so far.
+    #[must_use]
+    pub fn summary(&self) -> Account {
+        // Each attempt of an external producer looks like a new send to the checks, so only the send history can count duplicates.
+        let duplicates = self.duplicates().1.len() as u64;
+        Account { duplicates, ..self.checks.account().unwrap_or_default() }
+    }
+
     /// Returns the results of the checks.
     #[must_use]
     pub fn finish(self) -> Vec<CheckResult> {
@@ -108,10 +116,7 @@ impl Applications {
         self.now = event.at;
         match &event.fact {
             Fact::Network(fact) => self.observe_network(event, fact),
-            Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, new, .. }) => {
-                self.reading.end_reached(*partition, *new, event.at);
-            }
-            Fact::Group(fact) => self.observe_group(fact, event.at),
+            Fact::Group(fact) => self.observe_group(fact),
             Fact::Transaction(TransactionFact::TransactionChanged { id, now }) => {
                 self.transactions.insert(id.clone(), now.state);
             }
@@ -144,17 +149,13 @@ impl Applications {
         }
     }
 
-    fn observe_group(&mut self, fact: &GroupFact, at: Instant) {
+    fn observe_group(&mut self, fact: &GroupFact) {
         match fact {
-            GroupFact::OffsetCommitted { group, partition, offset, .. } => {
-                let before = self.reading.committed_before(group, *partition).unwrap_or_default();
-                let oldest = readable(&self.checks, *partition, before..*offset).next();
-                self.reading.committed(group, *partition, *offset, oldest, at);
-            }
+            GroupFact::OffsetCommitted { group, partition, offset, .. } => self.reading.committed(group, *partition, *offset),
             GroupFact::MemberJoined { group, member } => self.reading.joined(group, &member.client),
             GroupFact::AssignmentDecided { group, assignment } => {
                 let partitions = assignment.members.iter().flat_map(|(_, partitions)| partitions).copied();
-                self.reading.assigned(group, partitions, at);
+                self.reading.assigned(group, partitions);
             }
             _ => {}
         }

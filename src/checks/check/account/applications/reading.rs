@@ -1,4 +1,4 @@
-//! Tracks how far each consumer group has read and how long records waited before the group committed them.
+//! Tracks how far each consumer group has committed its partitions.
 //!
 //! Invariant: a group is checked only against the guarantees that its settings provide. If a group starts at the end of its
 //! partitions (`auto.offset.reset=latest`), records before its first commit do not count as unread. If a group assigns partitions
@@ -8,19 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_model::event::GroupId;
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
-use tribunal_model::time::{Duration, Instant};
 
 #[derive(Debug, Default)]
 pub(super) struct Reading {
     committed: BTreeMap<(GroupId, TopicPartition), Offset>,
     /// All partitions that were ever assigned to each group.
     assigned: BTreeMap<GroupId, BTreeSet<TopicPartition>>,
-    /// The history of each partition's high watermark, as pairs of offset and time.
-    ends: BTreeMap<TopicPartition, Vec<(Offset, Instant)>>,
-    /// The time of each group's first assignment. For records that were written before the assignment, the wait is measured from
-    /// the assignment.
-    began: BTreeMap<GroupId, Instant>,
-    longest: BTreeMap<GroupId, Duration>,
     /// The groups that each `client.id` has joined.
     groups_of: BTreeMap<String, BTreeSet<GroupId>>,
     /// The partitions that each client has fetched from.
@@ -30,21 +23,12 @@ pub(super) struct Reading {
 }
 
 impl Reading {
-    pub(super) fn end_reached(&mut self, partition: TopicPartition, end: Offset, at: Instant) {
-        let ends = self.ends.entry(partition).or_default();
-        // A new leader's high watermark may start below the high watermark that the previous leader reported.
-        if ends.last().is_none_or(|(last, _)| *last < end) {
-            ends.push((end, at));
-        }
-    }
-
     pub(super) fn joined(&mut self, group: &GroupId, client: &str) {
         self.groups_of.entry(client.to_owned()).or_default().insert(group.clone());
     }
 
-    pub(super) fn assigned(&mut self, group: &GroupId, partitions: impl Iterator<Item = TopicPartition>, at: Instant) {
+    pub(super) fn assigned(&mut self, group: &GroupId, partitions: impl Iterator<Item = TopicPartition>) {
         self.assigned.entry(group.clone()).or_default().extend(partitions);
-        self.began.entry(group.clone()).or_insert(at);
     }
 
     /// Tracks a client's fetch from a partition. The `skips_records` closure returns whether the partition has records before the
@@ -66,39 +50,8 @@ impl Reading {
         }
     }
 
-    pub(super) fn committed_before(&self, group: &GroupId, partition: TopicPartition) -> Option<Offset> {
-        self.committed.get(&(group.clone(), partition)).copied()
-    }
-
-    /// Tracks a group's offset commit. `oldest` is the offset of the oldest record that this commit covers for the first time.
-    pub(super) fn committed(
-        &mut self,
-        group: &GroupId,
-        partition: TopicPartition,
-        offset: Offset,
-        oldest: Option<Offset>,
-        at: Instant,
-    ) {
-        let is_first = self.committed.insert((group.clone(), partition), offset).is_none();
-        let Some(oldest) = oldest.filter(|_| !(is_first && self.live.contains(group))) else { return };
-        if let Some(waited) = self.waited(group, partition, oldest, at) {
-            let longest = self.longest.entry(group.clone()).or_default();
-            *longest = (*longest).max(waited);
-        }
-    }
-
-    /// Returns how long a record had been waiting for a group at time `at`, or `None` if the group has never had an assignment.
-    pub(super) fn waited(&self, group: &GroupId, partition: TopicPartition, record: Offset, at: Instant) -> Option<Duration> {
-        let began = self.began.get(group)?;
-        let ends = self.ends.get(&partition).map_or(&[][..], Vec::as_slice);
-        let stored = ends.get(ends.partition_point(|(end, _)| *end <= record)).map_or(at, |(_, stored)| *stored);
-        Some(at.since(stored.max(*began)))
-    }
-
-    /// Returns, for each group, the longest time that a record waited for its offset to be committed. Groups without a commit are
-    /// omitted.
-    pub(super) fn longest(&self) -> impl Iterator<Item = (&GroupId, Duration)> {
-        self.longest.iter().map(|(group, longest)| (group, *longest))
+    pub(super) fn committed(&mut self, group: &GroupId, partition: TopicPartition, offset: Offset) {
+        self.committed.insert((group.clone(), partition), offset);
     }
 
     /// Returns the groups that have had an assignment, together with their partitions.
@@ -108,7 +61,7 @@ impl Reading {
 
     /// Returns the offset from which a group still has to read a partition, or `None` if the group's starting offset is unknown.
     pub(super) fn from(&self, group: &GroupId, partition: TopicPartition) -> Option<Offset> {
-        self.committed_before(group, partition).or_else(|| (!self.live.contains(group)).then_some(Offset::ZERO))
+        self.committed.get(&(group.clone(), partition)).copied().or_else(|| (!self.live.contains(group)).then_some(Offset::ZERO))
     }
 
     /// Returns the groups that can be only partially checked, and the reason for each.
@@ -134,30 +87,16 @@ mod tests {
     }
 
     #[test]
-    fn a_record_waits_from_its_place_in_the_log_until_its_commit() {
-        let (group, at) = (group(), Instant);
-        let mut reading = Reading::default();
-        reading.end_reached(PARTITION, Offset(5), at(100));
-        reading.assigned(&group, [PARTITION].into_iter(), at(300));
-        reading.end_reached(PARTITION, Offset(9), at(400));
-        reading.committed(&group, PARTITION, Offset(5), Some(Offset(0)), at(350));
-        assert_eq!(reading.longest().next(), Some((&group, Duration(50))));
-        reading.committed(&group, PARTITION, Offset(9), Some(Offset(5)), at(1_000));
-        assert_eq!(reading.longest().next(), Some((&group, Duration(600))));
-    }
-
-    #[test]
     fn a_live_reader_has_left_out_nothing_before_its_first_commit() {
         let group = group();
         let mut reading = Reading::default();
-        reading.end_reached(PARTITION, Offset(5), Instant(100));
         reading.joined(&group, "screen");
-        reading.assigned(&group, [PARTITION].into_iter(), Instant(300));
+        reading.assigned(&group, [PARTITION].into_iter());
         assert_eq!(reading.from(&group, PARTITION), Some(Offset(0)));
         reading.fetched((ProcessId::Client(1), "screen"), PARTITION, || true);
         assert_eq!(reading.from(&group, PARTITION), None);
-        reading.committed(&group, PARTITION, Offset(7), Some(Offset(0)), Instant(900));
-        assert_eq!((reading.from(&group, PARTITION), reading.longest().count()), (Some(Offset(7)), 0));
+        reading.committed(&group, PARTITION, Offset(7));
+        assert_eq!(reading.from(&group, PARTITION), Some(Offset(7)));
         assert!(reading.unjudged().contains_key("packers"));
     }
 }

@@ -1,0 +1,159 @@
+//! Runs the table of verdict rules through services and `tribunal::testing`, and tests the rules that only services have.
+
+use std::time::Duration as Wait;
+
+use rdkafka::config::ClientConfig;
+use rdkafka::consumer::{CommitMode, Consumer as _, StreamConsumer};
+use rdkafka::error::KafkaResult;
+use rdkafka::producer::{FutureProducer, FutureRecord};
+use tribunal::service::{Env, service};
+use tribunal::{Batch, Duration, FailureKind, Scenario, Trace, Verdict, testing};
+
+use crate::verdict_rules::{Clients, Rule, Workload, rules_for};
+
+fn consumer(offset_reset: &str) -> KafkaResult<StreamConsumer> {
+    let consumer: StreamConsumer =
+        ClientConfig::new().set("group.id", "packers").set("auto.offset.reset", offset_reset).create()?;
+    consumer.subscribe(&["orders"])?;
+    Ok(consumer)
+}
+
+async fn packer(rule: &Rule) -> KafkaResult<()> {
+    let orders = consumer(rule.offset_reset())?;
+    loop {
+        let order = orders.recv().await?;
+        if rule.workload == Workload::Panic {
+            tokio::spawn(async { panic!("the order is invalid") });
+        }
+        orders.commit_message(&order, CommitMode::Sync)?;
+    }
+}
+
+fn scenario_of(rule: &Rule, clients: Clients) -> Scenario {
+    Scenario::read(&rule.scenario(clients), "test.toml").expect("the scenario is valid")
+}
+
+fn control() -> &'static Rule {
+    rules_for(Clients::Service).next().expect("the first row is the control")
+}
+
+fn kinds(batch: &Batch) -> Vec<&'static str> {
+    batch.failures_with_kinds().filter_map(|(_, kind)| Some(kind?.name())).collect()
+}
+
+#[test]
+fn services_apply_every_rule() {
+    for rule in rules_for(Clients::Service) {
+        // The idle row's only record is due when the run ends, so that run must not continue.
+        let trial = service("packer", |_| packer(rule)).settling(Duration::ZERO);
+        let scenario = scenario_of(rule, Clients::Service);
+        let ran = trial.run(&scenario, 1);
+        rule.assert_kinds("ServiceTrial::run", &ran.failure_kinds.iter().map(FailureKind::name).collect::<Vec<_>>());
+        assert_eq!(ran.outcome.met, Some(rule.failure.is_none()), "{}", rule.name);
+        rule.assert_kinds("ServiceTrial::run_seeds", &kinds(&trial.run_seeds(&scenario, 1..2)));
+        assert_eq!(trial.check_seeds(&scenario, 1..2).is_ok(), rule.failure.is_none(), "{}", rule.name);
+        let (recorded, ..) = Verdict::of_trace(&scenario, &ran.outcome.trace.expect("the trace was kept"));
+        assert_eq!(recorded.is_passed(), rule.failure.is_none(), "{}: {recorded}", rule.name);
+    }
+}
+
+#[test]
+fn the_testing_module_applies_every_rule() {
+    for rule in rules_for(Clients::Simulated) {
+        let result = testing::check_seeds(&scenario_of(rule, Clients::Simulated), 1..3);
+        assert_eq!(result.is_ok(), rule.failure.is_none(), "{}: {result:?}", rule.name);
+    }
+}
+
+#[test]
+fn a_function_whose_name_is_not_the_target_of_the_faults_fails() {
+    let crash = Rule { tables: "[[faults]]\nat = \"5s\"\ncrash = \"packer\"\nrestart-after = \"1s\"", ..*control() };
+    let scenario = scenario_of(&crash, Clients::Service);
+    let misspelled = service("paker", |_| packer(control())).run(&scenario, 1).failure_kinds;
+    assert!(misspelled.starts_with(&[FailureKind::UndeclaredService, FailureKind::ServiceWithoutFunction]), "{misspelled:?}");
+    let additional = service("packer", |_| packer(control())).and("audit", |_| packer(control())).run(&scenario, 1).failure_kinds;
+    assert!(additional.contains(&FailureKind::UndeclaredService), "{additional:?}");
+}
+
+#[test]
+fn a_panic_in_a_blocking_closure_fails_even_after_the_panic_hook_was_replaced() {
+    let trial = service("packer", async |_| {
+        drop(tokio::task::spawn_blocking(|| panic!("the disk is full")));
+        packer(control()).await
+    });
+    let scenario = scenario_of(control(), Clients::Service);
+    assert_eq!(trial.run(&scenario, 1).failure_kinds.first(), Some(&FailureKind::ServicePanicked));
+    // Other tests of this process need the hook at all times, so only a separate process can replace it.
+    if std::env::var_os("TRIBUNAL_TEST_REPLACES_HOOK").is_some() {
+        std::panic::set_hook(Box::new(|_| {}));
+        return assert_eq!(trial.run(&scenario, 1).failure_kinds.first(), Some(&FailureKind::ServicePanicked));
+    }
+    let mut again = std::process::Command::new(std::env::current_exe().expect("the test has an executable"));
+    let output = again.arg("a_panic_in_a_blocking_closure").env("TRIBUNAL_TEST_REPLACES_HOOK", "1").output().expect("it runs");
+    assert!(output.status.success() && String::from_utf8_lossy(&output.stdout).contains("1 passed"), "{output:?}");
+}
+
+#[test]
+fn a_service_that_the_scenario_does_not_declare_works_with_vary() {
+    let scenario = Scenario::builder("vary")
+        .duration(Duration::from_secs(5))
+        .topic("orders", |topic| topic)
+        .producer("shop", "orders", |shop| shop.records_per_second(4))
+        .toml("vary = [{ setting = \"producer.shop.linger.ms\", values = [\"0\", \"50\"] }]")
+        .build()
+        .expect("the scenario is valid");
+    let ran = service("packer", |_| packer(control())).run(&scenario, 1);
+    assert_eq!((ran.failures, ran.outcome.summary.simulated), (Vec::new(), Duration::from_secs(15)));
+}
+
+/// Sends one record without waiting for its acknowledgment, and then keeps running.
+async fn send_one(env: Env) -> KafkaResult<()> {
+    let producer: FutureProducer = ClientConfig::new().create()?;
+    if env.incarnation() == 1 {
+        producer.send(FutureRecord::to("orders").key("first").payload(""), Wait::ZERO).await.map_err(|(error, _)| error)?;
+        tokio::time::sleep(Wait::from_secs(2)).await;
+    }
+    let key = format!("incarnation {}", env.incarnation());
+    producer.send(FutureRecord::to("orders").key(&key).payload(""), Wait::ZERO).await.map_err(|(error, _)| error)?;
+    std::future::pending().await
+}
+
+#[test]
+fn records_of_two_incarnations_have_no_order() {
+    // The network delays the last record of the first incarnation until the second incarnation has written its own record.
+    let faults = r#"faults = [
+        { at = "1.5s", delay = { from = "shop", to = "b1", by = "3s" }, heal-after = "1.5s" },
+        { at = "3s", crash = "shop", restart-after = "100ms" },
+    ]"#;
+    let scenario = Scenario::builder("late").duration(Duration::from_secs(6)).service("shop");
+    let scenario = scenario.toml("topics = [{ name = \"orders\", assignment = [[1]] }]").toml(faults).build().expect("it is valid");
+    let ran = service("shop", send_one).run(&scenario, 1);
+    assert!(ran.outcome.account.is_some_and(|summary| summary.producers[0].stored_late == 1), "the record must be stored late");
+    assert_eq!(ran.failures, []);
+}
+
+/// Returns the trace file and the step in the `tribunal watch` command of the first failure.
+fn watched(batch: &Batch) -> (String, usize) {
+    let (_, command) = batch.failures[0].detail.split_once("tribunal watch ").expect("the failure has a command");
+    let (file, step) = command.split_once(" --at ").expect("the command opens the trace at the failure");
+    (file.to_owned(), step.parse().expect("the step is a number"))
+}
+
+#[test]
+fn each_test_and_seed_has_a_trace_that_opens_at_the_failure() {
+    let scenario = scenario_of(control(), Clients::Service);
+    let never_commits = service("packer", async |_| -> KafkaResult<()> {
+        let orders: StreamConsumer = ClientConfig::new().set("group.id", "packers").set("enable.auto.commit", "false").create()?;
+        orders.subscribe(&["orders"])?;
+        loop {
+            orders.recv().await?;
+        }
+    });
+    let first = never_commits.run_seeds(&scenario, 1..2);
+    let second = never_commits.run_seeds(&scenario, 1..2);
+    assert!(first.failures[0].detail.contains("value `order at 4s` at offset 0 of orders-0"), "{:?}", first.failures);
+    let ((file, step), (other_file, _)) = (watched(&first), watched(&second));
+    assert_ne!(file, other_file);
+    let trace = Trace::read(file.as_ref()).expect("the trace was written");
+    assert!(matches!(trace.events[step].fact, tribunal::Fact::Client(tribunal::ClientFact::SendInvoked { .. })));
+}

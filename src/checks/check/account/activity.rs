@@ -1,0 +1,78 @@
+//! Tracks which faults, groups and clients took part in a run. The verdict uses this information to tell whether the run tested what
+//! its scenario describes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tribunal_model::event::{ClientFact, Event, Fact, FaultFact, FaultIndex, GroupFact, NetworkFact, TransactionFact, WorldFact};
+use tribunal_model::ids::{ProcessId, Step};
+use tribunal_model::time::Instant;
+
+/// A client process that terminated because of an error.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClientHalt {
+    pub process: ProcessId,
+    pub step: Step,
+    pub at: Instant,
+    pub why: String,
+}
+
+/// The faults, groups and clients that took part in a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Activity {
+    /// The faults that fired.
+    pub fired: BTreeSet<FaultIndex>,
+    /// The faults whose target matched no process, each with the step at which it was due.
+    pub missed: BTreeMap<FaultIndex, Step>,
+    /// The faults that dropped, delayed or rejected a message.
+    pub affected_messages: BTreeSet<FaultIndex>,
+    /// The IDs of the consumer groups that a client used.
+    pub groups: BTreeSet<String>,
+    /// The transactional IDs that a client used.
+    pub transactional_ids: BTreeSet<String>,
+    /// The clients that tried to connect to a broker.
+    pub connected: BTreeSet<ProcessId>,
+    /// The clients that received a record or the acknowledgment of a record.
+    pub active: BTreeSet<ProcessId>,
+    pub halts: Vec<ClientHalt>,
+}
+
+impl Activity {
+    pub(super) fn observe(&mut self, event: &Event) {
+        let process = event.process;
+        match &event.fact {
+            Fact::Client(ClientFact::SendAcknowledged { .. } | ClientFact::RecordsFetched { .. }) => {
+                _ = self.active.insert(process)
+            }
+            Fact::Client(ClientFact::PollReturned { poll }) if !poll.records.is_empty() => _ = self.active.insert(process),
+            Fact::Client(ClientFact::Subscribed { group, .. })
+            | Fact::Group(GroupFact::MemberJoined { group, .. } | GroupFact::OffsetCommitted { group, .. }) => {
+                insert(&mut self.groups, group.as_str());
+            }
+            Fact::Client(ClientFact::TransactionCalled { id, .. })
+            | Fact::Transaction(TransactionFact::TransactionChanged { id, .. }) => {
+                insert(&mut self.transactional_ids, id.as_str());
+            }
+            Fact::Fault(FaultFact::FaultStruck { fault, .. }) => _ = self.fired.insert(*fault),
+            Fact::Fault(FaultFact::FaultMissed { fault }) => _ = self.missed.insert(*fault, event.step),
+            Fact::Network(NetworkFact::ConnectionOpened { .. }) if matches!(process, ProcessId::Client(_)) => {
+                self.connected.insert(process);
+            }
+            Fact::Network(
+                NetworkFact::MessageDropped { fault: Some(fault), .. }
+                | NetworkFact::MessageDelayed { fault: Some(fault), .. }
+                | NetworkFact::RequestRefused { fault, .. },
+            ) => _ = self.affected_messages.insert(*fault),
+            Fact::World(WorldFact::ProcessHalted { why, .. }) if matches!(process, ProcessId::Client(_)) => {
+                self.halts.push(ClientHalt { process, step: event.step, at: event.at, why: why.to_string() });
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Adds a name to a set, and allocates only if the name is new.
+fn insert(names: &mut BTreeSet<String>, name: &str) {
+    if !names.contains(name) {
+        names.insert(name.to_owned());
+    }
+}

@@ -1,0 +1,195 @@
+//! Reports the problems of the cluster that persist at the end of a run: replicas outside the ISR, partitions that have no leader
+//! although their replicas are up, and expired certificates.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::ON_ITS_WAY;
+use crate::check::shared::ledger::{Ledger, PartitionLedger};
+use crate::check::shared::state::SharedState;
+use tribunal_model::event::{ControllerFact, Event, Fact, FaultFact, FaultIndex, NetworkFact, WorldFact, is_internal};
+use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId, TopicPartition};
+use tribunal_model::time::{Duration, Instant};
+
+/// The replicas on one broker that were outside the ISR for the same reason at the end of a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OutOfSync {
+    pub broker: String,
+    /// The names of the partitions, starting with the partitions of application topics.
+    pub partitions: Vec<String>,
+    /// The longest time that one of the replicas had been outside the ISR.
+    pub length: Duration,
+    /// A clause that explains why the replicas did not rejoin.
+    pub cause: String,
+}
+
+/// A certificate that had expired and had not been renewed at the end of a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExpiredCertificate {
+    /// The name of the server or the user.
+    pub holder: String,
+    pub at: Instant,
+    /// The number of connections that were rejected because of the certificate.
+    pub rejections: u64,
+}
+
+/// The problems of the cluster that persist at the end of a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Health {
+    /// The replicas that had been outside the ISR for at least 5 s.
+    pub out_of_sync: Vec<OutOfSync>,
+    /// The partitions that have no leader although all of their replicas are running, online and unfenced. The controller elects
+    /// leaders when it unfences a broker, so these partitions do not recover without an operator.
+    pub leaderless: Vec<String>,
+    pub expired_certificates: Vec<ExpiredCertificate>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct HealthFold {
+    out_since: BTreeMap<TopicPartition, Vec<(BrokerId, Instant)>>,
+    /// The brokers that are unfenced and are not shutting down.
+    serving: BrokerSet,
+    /// The brokers that are down, each with a clause that describes how it terminated.
+    down: BTreeMap<ProcessId, String>,
+    /// The failed links, each with the fault that affects it.
+    failed_links: Vec<(FaultIndex, ProcessId, ProcessId)>,
+    expired: BTreeMap<Arc<String>, (Instant, u64)>,
+    /// The holder of the certificate that each server last rejected on a connection to a peer, and the time of the rejection.
+    rejected: BTreeMap<(ProcessId, ProcessId), (Arc<String>, Instant)>,
+}
+
+impl HealthFold {
+    /// Processes an event after the `Ledger` has applied it.
+    pub(super) fn observe(&mut self, event: &Event, ledger: &Ledger) {
+        match &event.fact {
+            Fact::Controller(ControllerFact::PartitionChanged { partition, .. }) => self.update_isr(*partition, event.at, ledger),
+            Fact::Controller(ControllerFact::BrokerUnfenced { broker, .. }) => self.serving = self.serving.with(*broker),
+            Fact::Controller(ControllerFact::BrokerFenced { broker, .. }) => self.serving = self.serving.without(*broker),
+            Fact::Fault(FaultFact::LinkCut { fault, from, to }) => self.failed_links.push((*fault, *from, *to)),
+            Fact::Fault(FaultFact::LinkHealed { fault, from, to }) => {
+                self.failed_links.retain(|link| *link != (*fault, *from, *to))
+            }
+            Fact::Network(NetworkFact::CertificateRefused { peer, holder, .. }) => {
+                self.expired.get_mut(holder).into_iter().for_each(|(_, rejections)| *rejections += 1);
+                self.rejected.insert((event.process, *peer), (Arc::clone(holder), event.at));
+            }
+            Fact::World(fact) => self.observe_world(event, fact),
+            _ => {}
+        }
+    }
+
+    fn observe_world(&mut self, event: &Event, fact: &WorldFact) {
+        let Event { process, at, .. } = *event;
+        let how = match fact {
+            WorldFact::CertificateExpired { holder } => {
+                self.expired.entry(Arc::clone(holder)).or_insert((at, 0));
+                return;
+            }
+            WorldFact::CertificateRenewed { holder } => {
+                self.rejected.retain(|_, (rejected, _)| rejected != holder);
+                self.expired.remove(holder);
+                return;
+            }
+            WorldFact::ProcessStarted { .. } => {
+                self.down.remove(&process);
+                return;
+            }
+            WorldFact::ShutdownRequested {} => None,
+            WorldFact::ProcessCrashed { .. } => Some(format!("the broker crashed at {at}")),
+            WorldFact::ProcessStopped { .. } => Some(format!("the broker shut down at {at}")),
+            WorldFact::ProcessHalted { why, .. } => Some(format!("the broker halted at {at} ({why})")),
+            _ => return,
+        };
+        if let ProcessId::Broker(broker) = process {
+            self.serving = self.serving.without(broker);
+            self.down.extend(how.map(|how| (process, how)));
+        }
+    }
+
+    fn update_isr(&mut self, partition: TopicPartition, at: Instant, ledger: &Ledger) {
+        let Some(facts) = ledger.partition(partition).and_then(|ledger| ledger.facts.as_deref()) else { return };
+        let before = self.out_since.remove(&partition).unwrap_or_default();
+        let since = |broker: &BrokerId| before.iter().find(|(known, _)| known == broker).copied().unwrap_or((*broker, at));
+        let out: Vec<_> = facts.replicas.iter().filter(|broker| !facts.isr.contains(**broker)).map(since).collect();
+        if !out.is_empty() {
+            self.out_since.insert(partition, out);
+        }
+    }
+
+    pub(super) fn report(&self, now: Instant, state: &SharedState) -> Health {
+        let mut ledgers: Vec<&PartitionLedger> = state.ledger.data_partitions().filter(|ledger| !ledger.is_deleted).collect();
+        ledgers.sort_by_key(|ledger| (is_internal(&state.names.topic(ledger.partition.topic)), ledger.partition));
+        let mut out_of_sync: Vec<OutOfSync> = Vec::new();
+        for ledger in &ledgers {
+            let out = self.out_since.get(&ledger.partition).into_iter().flatten();
+            for (broker, since) in out.filter(|(_, since)| now.since(*since) >= ON_ITS_WAY) {
+                let (cause, length) = (self.cause(ledger, *broker, *since, state), now.since(*since));
+                let (broker, partition) = (broker.to_string(), state.names.partition(ledger.partition));
+                match out_of_sync.iter_mut().find(|known| known.broker == broker && known.cause == cause) {
+                    Some(known) => {
+                        known.partitions.push(partition);
+                        known.length = known.length.max(length);
+                    }
+                    None => out_of_sync.push(OutOfSync { broker, partitions: vec![partition], length, cause }),
+                }
+            }
+        }
+        let is_stuck = |ledger: &&&PartitionLedger| {
+            let is_up = |broker: &BrokerId| {
+                let process = ProcessId::Broker(*broker);
+                self.serving.contains(*broker)
+                    && state.live.is_at_work(process)
+                    && ledger.copy(process).is_none_or(|copy| !copy.is_offline)
+            };
+            ledger.facts.as_ref().is_some_and(|facts| facts.leader.is_none() && facts.replicas.iter().all(is_up))
+        };
+        let certificate = |(holder, (at, rejections)): (&Arc<String>, &(Instant, u64))| ExpiredCertificate {
+            holder: holder.to_string(),
+            at: *at,
+            rejections: *rejections,
+        };
+        Health {
+            out_of_sync,
+            leaderless: ledgers.iter().filter(is_stuck).map(|ledger| state.names.partition(ledger.partition)).collect(),
+            expired_certificates: self.expired.iter().map(certificate).collect(),
+        }
+    }
+
+    /// Returns why a replica that left the ISR at `since` has not rejoined.
+    fn cause(&self, ledger: &PartitionLedger, broker: BrokerId, since: Instant, state: &SharedState) -> String {
+        let (process, facts) = (ProcessId::Broker(broker), ledger.facts.as_deref());
+        let leader = facts.and_then(|facts| facts.leader).map(ProcessId::Broker);
+        if let Some(how) = self.down.get(&process) {
+            return how.clone();
+        }
+        // A follower needs its connections to the leader and to the controllers.
+        let is_needed = |peer: ProcessId| Some(peer) == leader || matches!(peer, ProcessId::Controller(_));
+        let peer = |one: ProcessId, other: ProcessId| {
+            [(one, other), (other, one)].into_iter().find(|(own, peer)| *own == process && is_needed(*peer)).map(|(_, peer)| peer)
+        };
+        let rejection = self.rejected.iter().find(|((by, other), (_, at))| *at >= since && peer(*by, *other).is_some());
+        if let Some(((by, _), (holder, _))) = rejection {
+            let expiry = self
+                .expired
+                .get(holder)
+                .map_or_else(|| "is not valid by the local clock".to_owned(), |(at, _)| format!("expired at {at}"));
+            return format!("{} rejects the certificate of {holder}, which {expiry}", state.names.process(*by));
+        }
+        if let Some(peer) = self.failed_links.iter().find_map(|(_, from, to)| peer(*from, *to)) {
+            return format!("its link to {} has failed", state.names.process(peer));
+        }
+        let cause = match () {
+            () if !state.live.is_at_work(process) => "the broker is paused or its disk is stalled",
+            () if ledger.copy(process).is_some_and(|copy| copy.is_offline) => "the replica is offline after a disk error",
+            () if !self.serving.contains(broker) => "the broker is fenced or shutting down",
+            () if leader.is_none() => "the partition has no leader",
+            () if leader.is_some_and(|leader| !state.live.is_at_work(leader)) => "the leader is not running",
+            () if facts.is_some_and(|facts| facts.adding.contains(broker)) => "a reassignment is still copying the log",
+            () if ledger.copy(process).is_none_or(|copy| copy.end() < ledger.committed_end()) => {
+                "it has not caught up with the leader"
+            }
+            () => "the controller has not added it back",
+        };
+        cause.to_owned()
+    }
+}

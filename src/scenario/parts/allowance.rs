@@ -1,0 +1,92 @@
+//! The kinds of problems that a test can accept.
+
+/// A kind of problem that does not fail a run if the run allows it.
+///
+/// The same names are used by `allow` in a scenario's `[expect]` table, by `tribunal test --allow` and by `ServiceTrial::allow`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Allowance {
+    Lost,
+    Duplicates,
+    Reprocessed,
+    Reordered,
+    Scattered,
+    Unread,
+    Skipped,
+    Open,
+    Unused,
+    Idle,
+    Leaderless,
+}
+
+impl Allowance {
+    /// Every kind of problem, in the order of the documentation.
+    pub const ALL: [Self; 11] = [
+        Self::Lost,
+        Self::Duplicates,
+        Self::Reprocessed,
+        Self::Reordered,
+        Self::Scattered,
+        Self::Unread,
+        Self::Skipped,
+        Self::Open,
+        Self::Unused,
+        Self::Idle,
+        Self::Leaderless,
+    ];
+
+    /// The names of [`Allowance::ALL`].
+    pub const NAMES: [&'static str; 11] = [
+        "lost",
+        "duplicates",
+        "reprocessed",
+        "reordered",
+        "scattered",
+        "unread",
+        "skipped",
+        "open",
+        "unused",
+        "idle",
+        "leaderless",
+    ];
+
+    /// Returns the kind of problem with this name. The names of earlier releases are accepted too.
+    #[must_use]
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.name() == name || kind.former_name() == Some(name))
+    }
+
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        Self::NAMES.get(self as usize).expect("every kind of problem has a name")
+    }
+
+    /// Returns the name that earlier releases used, if it was different.
+    #[must_use]
+    pub fn former_name(self) -> Option<&'static str> {
+        match self {
+            Self::Duplicates => Some("doubled"),
+            Self::Reprocessed => Some("again"),
+            Self::Reordered => Some("disorder"),
+            _ => None,
+        }
+    }
+
+    /// Returns a one-sentence description of the problem.
+    #[must_use]
+    pub fn description(self) -> &'static str {
+        match self {
+            Self::Lost => "An acknowledged record of an application was lost",
+            Self::Duplicates => "A record of an application was resent and stored twice",
+            Self::Reprocessed => "An input record produced several output records (at-least-once processing)",
+            Self::Reordered => "A record was stored after a later record from the same producer",
+            Self::Scattered => "Records with the same key were stored in several partitions",
+            Self::Unread => "A consumer group had not committed all records by the end of the test",
+            Self::Skipped => "A consumer group never received records, because of retention, an offset reset or a recreated topic",
+            Self::Open => "A transaction was neither committed nor aborted",
+            Self::Unused => "A fault never fired, matched no process or named a group that does not exist",
+            Self::Idle => "An application or a service neither produced nor consumed a record",
+            Self::Leaderless => "A partition had no leader at the end although its replicas were up",
+        }
+    }
+}

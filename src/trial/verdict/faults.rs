@@ -1,0 +1,56 @@
+//! Finds the scripted faults that tested nothing.
+
+use super::reason::FAULTS;
+use super::{FailureKind, FailureReason};
+use crate::check::account::Activity;
+use crate::config::nearest;
+use crate::event::FaultIndex;
+use crate::ids::ProcessId;
+use crate::scenario::{FaultAction, FaultSpec, Role, Target};
+
+/// Pairs the scripted faults with their indexes.
+pub(super) fn indexed(faults: &[FaultSpec]) -> impl Iterator<Item = (FaultIndex, &FaultSpec)> {
+    (0..).map(FaultIndex).zip(faults)
+}
+
+/// Returns a failure for a fault that tested nothing. The clause `why` has the fault as its subject.
+pub(super) fn unused(fault: &str, kind: FailureKind, why: &str) -> FailureReason {
+    FailureReason::new(FAULTS, kind, format!("the fault `{fault}` {why}")).about(fault)
+}
+
+/// Returns a failure if a fault never fired, matched no process or names a group that no client used.
+pub(super) fn failure(index: FaultIndex, fault: &FaultSpec, activity: &Activity) -> Option<FailureReason> {
+    let fail = |kind, why: &str| Some(unused(&fault.text, kind, why));
+    if let Some(why) = unknown_name(fault, activity) {
+        return fail(FailureKind::UnknownGroup, &why);
+    }
+    if let Some(step) = activity.missed.get(&index) {
+        return fail(FailureKind::FaultMissed, "matched no process").map(|failure| failure.at(Some(*step)));
+    }
+    if !activity.fired.contains(&index) {
+        return fail(FailureKind::FaultNotFired, "never fired");
+    }
+    if matches!(fault.action, FaultAction::Answer(_)) && !activity.affected_messages.contains(&index) {
+        return fail(FailureKind::FaultNotFired, "matched no request");
+    }
+    let is_absent =
+        |target: &Target| matches!(target, Target::Process(client @ ProcessId::Client(_)) if !activity.connected.contains(client));
+    let (from, to) = fault.action.sides()?;
+    let has_absent_side = [from, to].iter().any(|side| side.iter().all(is_absent));
+    fail(FailureKind::FaultMissed, "names a client that never connected").filter(|_| has_absent_side)
+}
+
+/// Describes a consumer group that a fault names but that no client used. Such a group still has a coordinator, so the fault would
+/// hit an arbitrary broker.
+fn unknown_name(fault: &FaultSpec, activity: &Activity) -> Option<String> {
+    let (targets, others) = fault.action.sides().unwrap_or((fault.action.victims(), &[]));
+    let of_targets = targets.iter().chain(others).filter_map(|target| match target {
+        Target::Role(Role::Coordinator(group) | Role::Owner(group, ..)) => Some(("group", group, &activity.groups)),
+        _ => None,
+    });
+    let of_response = if let FaultAction::Answer(response) = &fault.action { response.group.as_ref() } else { None };
+    let mut named = of_targets.chain(of_response.map(|group| ("group", group, &activity.groups)));
+    let (noun, name, known) = named.find(|(_, name, known)| !known.contains(*name))?;
+    let hint = nearest(name, known.iter().map(String::as_str)).map(|near| format!(" (did you mean `{near}`?)"));
+    Some(format!("names the {noun} `{name}`, which no client used{}", hint.unwrap_or_default()))
+}

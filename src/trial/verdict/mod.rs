@@ -1,0 +1,208 @@
+//! Decides whether a run passed.
+//!
+//! Every front end gets its result from a [`Verdict`]: `run`, `explore`, `merge`, `test`, `check`, `replay`, `learn`, services,
+//! `Served` and the `testing` module. The front ends only collect the evidence and print the verdict, so they cannot disagree.
+//!
+//! Invariant: a run passes only if it tested what its scenario describes. A fault that never fired is therefore a failure, like a
+//! violated check. The conclusion reports lost records first, even if the scenario expects the loss.
+//!
+//! | module | rules |
+//! |---|---|
+//! | `scenario` | the checks and counts in `[expect]`, the scenario's topics and its services |
+//! | `faults` | faults that tested nothing |
+//! | `records` | skipped records and partitions without a leader |
+//! | `applications` | the records of external applications and services, and the [`Requirements`] of their tests |
+//! | `others` | searches, replayed sessions and Jepsen histories |
+
+mod applications;
+mod faults;
+mod others;
+mod outcome;
+mod reason;
+mod records;
+mod requirements;
+mod scenario;
+
+use std::fmt;
+
+use crate::check::Account;
+use crate::event::keys::escaped;
+use crate::trace::narration::listed;
+
+pub use crate::scenario::Allowance;
+pub use applications::ApplicationEvidence;
+pub use reason::{FailureKind, FailureReason, RULES};
+pub use requirements::{Requirement, Requirements};
+pub(super) use scenario::unmet_counts;
+pub use scenario::{RunEvidence, ServiceCode};
+
+/// The overall result of a [`Verdict`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum VerdictStatus {
+    Passed,
+    Failed,
+    /// The run did not pass, but it contradicts no stated expectation. Commands exit with status 0.
+    NoVerdict,
+}
+
+impl VerdictStatus {
+    /// Returns the word that starts the result line.
+    #[must_use]
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Passed => "PASSED",
+            Self::Failed => "FAILED",
+            Self::NoVerdict => "NO VERDICT",
+        }
+    }
+
+    /// Returns the status as it appears in JSON.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Passed => "passed",
+            Self::Failed => "failed",
+            Self::NoVerdict => "no-verdict",
+        }
+    }
+}
+
+/// The result of a run, a test or a search: what failed, what deserves attention and what was not tested.
+///
+/// ```
+/// use tribunal::{Duration, FailureKind, Scenario};
+///
+/// // The run ends before the fault is due, so the run says nothing about a crash.
+/// let scenario = Scenario::builder("outage")
+///     .duration(Duration::from_secs(2))
+///     .topic("orders", |topic| topic)
+///     .producer("shop", "orders", |producer| producer.records_per_second(10))
+///     .toml(r#"faults = [{ after = "1000 records in orders", crash = "b1" }]"#)
+///     .build()?;
+/// let verdict = tribunal::run(&scenario, 1).verdict;
+/// assert!(!verdict.is_passed());
+/// assert_eq!(verdict.failures[0].kind, FailureKind::FaultNotFired);
+/// # Ok::<(), tribunal::ScenarioError>(())
+/// ```
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Verdict {
+    /// The reasons why the run did not pass, starting with the most important.
+    pub failures: Vec<FailureReason>,
+    /// The problems that occurred but that the test allows.
+    pub allowed: Vec<FailureReason>,
+    /// Facts that do not fail the run but may be mistakes, such as a setting that has no effect.
+    pub warnings: Vec<String>,
+    /// The parts of the test that the run did not exercise or that cannot be evaluated.
+    pub not_tested: Vec<String>,
+    /// The results of the optional [`Requirements`] of an application test.
+    pub requirements: Vec<Requirement>,
+    /// The number of acknowledged records that were lost, whether or not a guarantee covers them.
+    pub lost_records: u64,
+    /// The number of acknowledged records that consumer groups skipped after they had started.
+    pub skipped_records: u64,
+    /// The number of duplicate records in the logs, whether or not a guarantee covers them.
+    pub duplicate_records: u64,
+    /// The clauses that the conclusion lists if the run passed.
+    confirmed: Vec<String>,
+    /// The name of the scenario, as it appears in the conclusion.
+    subject: String,
+    /// A clause that explains why the failures that are not binding do not fail the run.
+    why_not_binding: String,
+    /// Whether the scenario has no expectation for its settings, in which case not even a run without failures passes.
+    is_unexpected: bool,
+}
+
+impl Verdict {
+    #[must_use]
+    pub fn status(&self) -> VerdictStatus {
+        if self.failures.iter().any(|failure| failure.is_binding) {
+            VerdictStatus::Failed
+        } else if self.is_unexpected || !self.failures.is_empty() {
+            VerdictStatus::NoVerdict
+        } else {
+            VerdictStatus::Passed
+        }
+    }
+
+    #[must_use]
+    pub fn is_passed(&self) -> bool {
+        self.status() == VerdictStatus::Passed
+    }
+
+    /// Returns whether the run passed, or `None` if there is no verdict. This value is `met` in JSON output.
+    #[must_use]
+    pub fn met(&self) -> Option<bool> {
+        (self.status() != VerdictStatus::NoVerdict).then(|| self.is_passed())
+    }
+
+    /// Adds a failure that only the front end can observe, such as an application that exited with an error. The failure is listed
+    /// first.
+    pub fn fail_first(&mut self, failure: FailureReason) {
+        self.failures.insert(0, failure);
+    }
+
+    /// Moves the failures of the allowed kinds to [`Verdict::allowed`].
+    pub fn allow(&mut self, allowances: &[Allowance]) {
+        let is_allowed = |failure: &mut FailureReason| failure.allowance().is_some_and(|kind| allowances.contains(&kind));
+        self.allowed.extend(self.failures.extract_if(.., is_allowed));
+    }
+
+    /// Returns the result in one line, which starts with `PASSED`, `FAILED` or `NO VERDICT`.
+    #[must_use]
+    pub fn conclusion(&self) -> String {
+        let status = self.status();
+        let clauses = match status {
+            VerdictStatus::Passed => self.confirmed.join(", "),
+            VerdictStatus::Failed => self.problems().join("; "),
+            VerdictStatus::NoVerdict => {
+                let problems = self.problems();
+                let found = if problems.is_empty() { &self.confirmed } else { &problems };
+                format!("{}, and {}", found.join("; "), self.why_not_binding)
+            }
+        };
+        format!("{}: {}", status.label(), escaped(clauses.as_bytes()))
+    }
+
+    /// Returns one clause for each failure. Violated checks share a clause, and a data loss comes first.
+    fn problems(&self) -> Vec<String> {
+        let is_reported = |failure: &FailureReason| failure.allowance() == Some(Allowance::Lost);
+        let lost = lost_clause(self.lost_records).filter(|_| !self.failures.iter().chain(&self.allowed).any(is_reported));
+        let (violations, others): (Vec<_>, Vec<_>) = self.failures.iter().partition(|failure| failure.is_violated_check);
+        let checks: Vec<&str> = violations.iter().map(|failure| failure.check).collect();
+        let violated = (!checks.is_empty()).then(|| format!("{} violated {}", self.subject, check_names(&checks)));
+        let mut clauses: Vec<String> = lost.into_iter().chain(violated).chain(others.iter().map(|it| it.summary.clone())).collect();
+        clauses.dedup();
+        clauses
+    }
+}
+
+impl fmt::Display for Verdict {
+    /// Writes the conclusion, followed by one line for each failure, each warning and each part that was not tested.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.conclusion())?;
+        let failures = self.failures.iter().map(|failure| (failure.check, &failure.detail));
+        let warnings = self.warnings.iter().map(|text| ("warning", text));
+        let mut lines = failures.chain(warnings).chain(self.not_tested.iter().map(|text| ("not tested", text)));
+        lines.try_for_each(|(label, text)| write!(f, "\n  {label}: {}", escaped(text.as_bytes())))
+    }
+}
+
+/// Returns a phrase such as `the check converges` or `the checks converges and healthy`.
+fn check_names<T: AsRef<str>>(names: &[T]) -> String {
+    format!("the {} {}", if names.len() == 1 { "check" } else { "checks" }, listed(names))
+}
+
+/// Returns a clause such as `2 acknowledged records were lost`, or `None` if no record was lost.
+#[must_use]
+pub fn lost_records(account: &Account) -> Option<String> {
+    lost_clause(account.lost_records())
+}
+
+fn lost_clause(records: u64) -> Option<String> {
+    match records {
+        0 => None,
+        1 => Some("1 acknowledged record was lost".to_owned()),
+        many => Some(format!("{many} acknowledged records were lost")),
+    }
+}

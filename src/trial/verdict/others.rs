@@ -1,0 +1,111 @@
+//! The verdicts on searches, replayed sessions and Jepsen histories.
+
+use super::{FailureKind, FailureReason, Verdict};
+use crate::event::counted;
+use crate::history::{Judgement, Standing, Validity};
+use crate::ids::Step;
+use crate::trial::batch::Batch;
+
+impl Verdict {
+    /// Evaluates a search. The verdict has one failure for each kind of failure in the batch.
+    #[must_use]
+    pub fn of_batch(batch: &Batch) -> Self {
+        let mut verdict = Self::default();
+        if batch.seeds == 0 {
+            verdict.failures.push(FailureReason::new(
+                "seeds",
+                FailureKind::NothingTested,
+                "no seed was run, so nothing was tested",
+            ));
+        }
+        for group in batch.kinds() {
+            let (failure, runs) = (group.shortest, counted(group.count, "run"));
+            let kind = group.kind.cloned().unwrap_or_else(|| FailureKind::Violation(failure.check.to_owned()));
+            let summary = match &kind {
+                FailureKind::Violation(_) => format!("{runs} violated the check {}", failure.check),
+                FailureKind::WrongCount(name) => format!("{runs} had a wrong count of {name}"),
+                FailureKind::SkippedRecords => format!("a consumer group skipped records in {runs}"),
+                FailureKind::NothingTested | FailureKind::MissingViolation | FailureKind::UnknownTopic => failure.detail.clone(),
+                _ => format!("in {runs}, {}", failure.detail),
+            };
+            verdict.failures.push(FailureReason::new(failure.check, kind, summary).with_detail(failure.detail.clone()));
+        }
+        let in_every_run = batch.not_tested.iter().filter(|(_, runs)| **runs == batch.seeds);
+        verdict.not_tested = in_every_run.map(|(text, _)| text.clone()).collect();
+        let runs = counted(batch.seeds, "run");
+        verdict.confirmed = vec![match batch.losses.len() {
+            0 => format!("{runs} had no failure"),
+            lossy => format!("{lossy} of {runs} lost acknowledged records, but no run violated an unexpected check"),
+        }];
+        verdict
+    }
+
+    /// Combines the verdicts of the clusters in one test, each of which is given with its name.
+    #[must_use]
+    pub fn of_clusters<'a>(clusters: impl Iterator<Item = (&'a str, &'a Self)>) -> Self {
+        let failure = |(name, verdict): (&str, &Self)| {
+            let first = verdict.failures.first()?;
+            Some(FailureReason { summary: format!("the test failed in cluster {name}"), ..first.clone() })
+        };
+        let confirmed = vec!["the test passed in both clusters".to_owned()];
+        Self { failures: clusters.filter_map(failure).collect(), confirmed, ..Self::default() }
+    }
+
+    /// Evaluates a history. The history checker is independent of the built-in checks, so that it serves as a second opinion.
+    #[must_use]
+    pub fn of_history(judgement: &Judgement) -> Self {
+        let mut verdict = Self { confirmed: vec!["the history is valid".to_owned()], ..Self::default() };
+        for anomaly in &judgement.anomalies {
+            let kind = FailureKind::Violation(anomaly.name.to_owned());
+            let reason = FailureReason::new(anomaly.name, kind, "the history is invalid").with_detail(anomaly.sentence.to_owned());
+            if matches!(anomaly.standing, Standing::Bad) { &mut verdict.failures } else { &mut verdict.allowed }.push(reason);
+        }
+        if let Validity::Untested(why) = judgement.validity {
+            verdict.failures.push(FailureReason::new("history", FailureKind::NothingTested, why));
+        }
+        verdict.not_tested = judgement.untested.iter().map(|name| (*name).to_owned()).collect();
+        verdict
+    }
+
+    /// Adds a failure because planned runs of a search are missing. `summary` says which runs are missing.
+    pub fn add_missing_runs(&mut self, summary: String) {
+        self.failures.push(FailureReason::new("seeds", FailureKind::Incomplete, summary));
+    }
+
+    /// Adds a failure because the replay of a session differs from its recording at `step`. The replay produced `replayed` events,
+    /// and the recording has `recorded` events.
+    pub fn add_divergence(&mut self, step: Step, replayed: u64, recorded: u64) {
+        let mut summary = format!("the replay differs from the session at step {}", step.0);
+        if replayed < recorded {
+            summary += &format!(" and ends after {replayed} of its {}", counted(recorded, "event"));
+        }
+        self.fail_first(FailureReason::new("replay", FailureKind::ReplayDiverged, summary).at(Some(step)));
+    }
+
+    /// Notes that the checked events come from a replay that differs from its recording. If the replay still covers the whole
+    /// session, the checks show how this version handles the same requests. Otherwise, they cover only a part of the session, which is a
+    /// failure.
+    pub fn add_divergence_of_checked(&mut self, step: Step, (replayed, recorded): (u64, u64), is_complete: bool) {
+        if is_complete {
+            self.not_tested.push(format!("the recorded events from step {} onward, where this version's replay differs", step.0));
+        } else {
+            self.add_divergence(step, replayed, recorded);
+        }
+    }
+
+    /// Turns the verdict on a session's events into the verdict on its replay. The purpose of a replay is to reproduce the events,
+    /// including any failure, so only a divergence is binding.
+    #[must_use]
+    pub fn for_replay(mut self, confirmed: String) -> Self {
+        let is_divergence = |failure: &FailureReason| failure.kind == FailureKind::ReplayDiverged;
+        // After a divergence, the other failures do not describe the recorded session. A session without records is still replayed.
+        let has_diverged = self.failures.iter().any(is_divergence);
+        self.failures
+            .retain(|failure| if has_diverged { is_divergence(failure) } else { failure.kind != FailureKind::NothingTested });
+        self.failures.iter_mut().for_each(|failure| failure.is_binding = has_diverged);
+        let lost = super::lost_clause(self.lost_records);
+        self.confirmed = lost.into_iter().chain([confirmed.clone()]).collect();
+        self.why_not_binding = confirmed;
+        self
+    }
+}

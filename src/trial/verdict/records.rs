@@ -1,0 +1,53 @@
+//! The rules that read the client summary. These rules apply to simulated clients, services and external applications alike.
+
+use super::reason::{LEADERLESS, SKIPPED};
+use super::{FailureKind, FailureReason, Verdict};
+use crate::check::Account;
+use crate::check::account::{ReaderAccount, SkipCause, Skipped};
+use crate::event::counted;
+
+/// The maximum number of partitions that a failure lists.
+const LISTED_MAX: usize = 4;
+
+impl Verdict {
+    /// Adds the counts of lost, skipped and duplicated records, and a failure for each group that skipped records.
+    pub(super) fn add_records(&mut self, account: &Account) {
+        (self.lost_records, self.duplicate_records) = (account.lost_records(), account.duplicates);
+        for group in account.readers.iter().filter(|reader| reader.is_group) {
+            // A group may start at the end of the log. However, a group that has missed every record has not been tested.
+            let (before_start, skipped): (Vec<_>, Vec<_>) =
+                group.skipped.iter().partition(|skipped| skipped.cause == SkipCause::BeforeStart && group.received > 0);
+            if !before_start.is_empty() {
+                let records = counted(total(&before_start), "record");
+                self.not_tested.push(format!("the {records} that preceded the first position of group {}", group.name));
+            }
+            self.skipped_records += total(&skipped);
+            self.failures.extend(skip_failure(group, &skipped));
+        }
+    }
+
+    /// Adds a failure if a partition has no leader although its replicas are up.
+    pub(super) fn add_leaderless(&mut self, account: &Account) {
+        let Some(first) = account.health.leaderless.first() else { return };
+        let others = account.health.leaderless.len() - 1;
+        let others = if others > 0 { format!(", like {}", counted(others, "other partition")) } else { String::new() };
+        let summary = format!("{first} has no leader at the end although its replicas are up{others}");
+        self.failures.push(FailureReason::new(LEADERLESS, FailureKind::NoLeader, summary).about(first));
+    }
+}
+
+fn total(skipped: &[&Skipped]) -> u64 {
+    skipped.iter().map(|skipped| skipped.records).sum()
+}
+
+fn skip_failure(group: &ReaderAccount, skipped: &[&Skipped]) -> Option<FailureReason> {
+    let (name, first) = (&group.name, skipped.first()?);
+    let mut places: Vec<String> = skipped.iter().take(LISTED_MAX).map(|it| format!("{it}: {}", it.cause.text())).collect();
+    places.extend(
+        (skipped.len() > LISTED_MAX)
+            .then(|| format!("and {}", counted(total(skipped.get(LISTED_MAX..).unwrap_or(&[])), "more record"))),
+    );
+    let summary = format!("group {name} skipped {}", counted(total(skipped), "acknowledged record"));
+    let detail = format!("group {name} never received {}", places.join("; "));
+    Some(FailureReason::new(SKIPPED, FailureKind::SkippedRecords, summary).with_detail(detail).about(name).at(first.step))
+}

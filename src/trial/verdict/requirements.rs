@@ -1,0 +1,270 @@
+//! The optional requirements of an application test, such as the number of records in a topic.
+
+use super::{Allowance, FailureKind, FailureReason};
+use crate::check::account::applications::{Applications, Contents, Findings, Mismatch, TopicRecords};
+use crate::config::nearest;
+use crate::event::counted;
+use crate::event::keys::escaped;
+use crate::time::Duration;
+use crate::trace::Names;
+
+/// The maximum number of wrong values that a failure lists.
+const LISTED_MAX: usize = 3;
+
+/// The results that an application or a service must produce, in addition to passing the default checks.
+///
+/// ```
+/// use tribunal::trial::verdict::{Allowance, Requirements};
+///
+/// let requirements = Requirements::default().count("orders", 100).each("orders", "invoices").allow(Allowance::Reprocessed);
+/// # let _ = requirements;
+/// ```
+#[derive(Clone, Debug, Default)]
+#[must_use]
+pub struct Requirements {
+    counts: Vec<(String, u64)>,
+    each: Vec<Each>,
+    last_values: Vec<(String, Contents)>,
+    within: Option<Duration>,
+    pub(super) allowed: Vec<Allowance>,
+}
+
+#[derive(Clone, Debug)]
+struct Each {
+    from: String,
+    to: String,
+    /// The input records and the output topic's name in messages, if the input topic is in another cluster.
+    other_cluster: Option<(TopicRecords, String)>,
+}
+
+/// The result of one of the [`Requirements`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Requirement {
+    /// A clause that states the requirement, such as `orders has 400 records`.
+    pub description: String,
+    /// The failure, or `None` if the requirement is met.
+    pub failure: Option<FailureReason>,
+}
+
+impl Requirements {
+    /// Requires `topic` to contain exactly `records` records. No other check can detect records that were never sent.
+    pub fn count(mut self, topic: &str, records: u64) -> Self {
+        self.counts.push((topic.to_owned(), records));
+        self
+    }
+
+    /// Requires exactly one record in the topic `to` for each record in the topic `from`. Records are matched by key, or by value if
+    /// they have no key.
+    pub fn each(mut self, from: &str, to: &str) -> Self {
+        self.each.push(Each { from: from.to_owned(), to: to.to_owned(), other_cluster: None });
+        self
+    }
+
+    /// Like [`Requirements::each`], but takes the `input` records from another cluster. `from` and `to` are the names to use in
+    /// messages, and `topic` is the output topic in this cluster.
+    pub fn each_of(mut self, input: TopicRecords, topic: &str, [from, to]: [&str; 2]) -> Self {
+        self.each.push(Each { from: from.to_owned(), to: topic.to_owned(), other_cluster: Some((input, to.to_owned())) });
+        self
+    }
+
+    /// Requires the last value of each key in `topic` to equal `values`. Whitespace around an expected key or value is optional.
+    pub fn last_values(mut self, topic: &str, values: Contents) -> Self {
+        self.last_values.push((topic.to_owned(), values));
+        self
+    }
+
+    /// Requires that no write waits longer than `limit` for its response, and that no record waits longer for a consumer group.
+    pub fn within(self, limit: Duration) -> Self {
+        Self { within: Some(limit), ..self }
+    }
+
+    /// Accepts a kind of problem that would otherwise fail the test.
+    pub fn allow(mut self, problem: Allowance) -> Self {
+        self.allowed.push(problem);
+        self
+    }
+
+    pub(super) fn evaluate(
+        &self,
+        applications: &Applications,
+        names: &Names,
+        findings: &Findings,
+        may_repeat: bool,
+    ) -> Vec<Requirement> {
+        let counts = self.counts.iter().map(|(topic, wanted)| count(topic, *wanted, applications, names));
+        let each = self.each.iter().map(|each| each.evaluate(applications, names, may_repeat));
+        let values = self.last_values.iter().map(|(topic, values)| last_values(topic, values, applications, names));
+        counts.chain(each).chain(values).chain(self.within.map(|limit| within(limit, findings))).collect()
+    }
+}
+
+/// Returns a failure if a topic never existed. A misspelled topic has no records, so it would otherwise match an empty expectation.
+fn unknown_topic(check: &'static str, topic: &str, names: &Names) -> Option<FailureReason> {
+    let known = || names.topics().map(|(_, name)| name);
+    known().all(|name| name != topic).then(|| {
+        let hint = nearest(topic, known()).map(|near| format!(" (did you mean `{near}`?)")).unwrap_or_default();
+        FailureReason::new(check, FailureKind::UnknownTopic, format!("there is no topic `{topic}`{hint}")).about(topic)
+    })
+}
+
+fn count(topic: &str, wanted: u64, applications: &Applications, names: &Names) -> Requirement {
+    let found = applications.count(names, topic);
+    let wrong = (found != wanted).then(|| {
+        let summary = format!("{topic} has {} instead of {wanted}", counted(found, "record"));
+        let detail = format!("expected {} in `{topic}`, but found {found}", counted(wanted, "record"));
+        FailureReason::new("count", FailureKind::WrongCount(topic.to_owned()), summary).with_detail(detail).about(topic)
+    });
+    Requirement {
+        description: format!("{topic} has {}", counted(wanted, "record")),
+        failure: unknown_topic("count", topic, names).or(wrong),
+    }
+}
+
+impl Each {
+    fn evaluate(&self, applications: &Applications, names: &Names, may_repeat: bool) -> Requirement {
+        let from = &self.from;
+        let (input, to) = self.other_cluster.clone().unwrap_or_else(|| (applications.records(names, from), self.to.clone()));
+        let output = applications.records(names, &self.to);
+        let (compared, one) = (input.compare(&output), if may_repeat { "at least one" } else { "one" });
+        let empty = (compared.read == 0).then(|| {
+            let summary = format!("{from} has no records, so there is nothing to compare with {to}");
+            FailureReason::new("each", FailureKind::NothingTested, summary).about(from)
+        });
+        let wrong = input.first_mismatch(&output, may_repeat).map(|mismatch| {
+            let (kind, found) = describe_mismatch(&mismatch, from);
+            let differences = compared.differences(may_repeat).join("; ");
+            let mut detail = format!("expected {one} record in `{to}` for each record in `{from}`, but {found}");
+            if compared.missing.len() + compared.unknown.len() + if may_repeat { 0 } else { compared.repeated.len() } > 1 {
+                detail = format!("{detail}. In total: {differences}");
+            }
+            let summary =
+                format!("expected {one} record in {to} for each record in {from}, but found {}", escaped(differences.as_bytes()));
+            let step =
+                applications.last_sent(names, &self.to, &mismatch).or_else(|| applications.last_sent(names, from, &mismatch));
+            FailureReason::new("each", kind, summary).with_detail(detail).about(&to).at(step)
+        });
+        let unknown_input = unknown_topic("each", from, names).filter(|_| self.other_cluster.is_none());
+        Requirement {
+            description: format!("{to} has {one} record for each of the {} in {from}", counted(compared.read, "record")),
+            failure: unknown_input.or_else(|| unknown_topic("each", &self.to, names)).or(empty).or(wrong),
+        }
+    }
+}
+
+/// Classifies a mismatch and describes it with a clause such as ``key `k838` has 2``. `from` is the input topic.
+fn describe_mismatch(mismatch: &Mismatch, from: &str) -> (FailureKind, String) {
+    let Mismatch { name, is_key, inputs, outputs } = mismatch;
+    let subject = format!("{} `{name}`", if *is_key { "key" } else { "value" });
+    let kind = if outputs < inputs { FailureKind::MissingOutput } else { FailureKind::DuplicateOutput };
+    match (inputs, outputs) {
+        (0, _) => (FailureKind::UnexpectedOutput, format!("{subject} does not occur in `{from}`")),
+        (_, 0) => (kind, format!("{subject} has none")),
+        (1, _) => (kind, format!("{subject} has {outputs}")),
+        _ => (kind, format!("{subject} has {outputs} instead of {inputs}")),
+    }
+}
+
+fn last_values(topic: &str, wanted: &Contents, applications: &Applications, names: &Names) -> Requirement {
+    let found = applications.contents(names, topic);
+    let wanted = &without_padding(wanted, &found);
+    let text = |bytes: &[u8]| {
+        let quote = if bytes.is_empty() || bytes.trim_ascii() != bytes { "\"" } else { "" };
+        format!("{quote}{}{quote}", escaped(bytes))
+    };
+    let mut differences = Vec::new();
+    for (key, value) in wanted {
+        match found.get(key) {
+            Some(other) if other == value => {}
+            Some(other) => differences.push(format!("{} is {} instead of {}", text(key), text(other), text(value))),
+            None => differences.push(format!("{} is missing", text(key))),
+        }
+    }
+    differences.extend(found.keys().filter(|key| !wanted.contains_key(*key)).map(|key| format!("{} is unexpected", text(key))));
+    let without_key = applications.without_key(names, topic);
+    if without_key > 0 {
+        differences.push(format!("found {} without a key", counted(without_key, "record")));
+    }
+    let wrong = (!differences.is_empty()).then(|| {
+        let listed = differences.iter().take(LISTED_MAX).map(String::as_str).collect::<Vec<_>>().join("; ");
+        let more = differences.len().saturating_sub(LISTED_MAX);
+        let more = if more > 0 { format!("; and {more} more") } else { String::new() };
+        FailureReason::new(
+            "expect",
+            FailureKind::WrongValues,
+            format!("the last values in {topic} are not as expected: {listed}{more}"),
+        )
+    });
+    // An empty expectation is met if tombstones have deleted every key, but not if nothing was ever written.
+    let empty = (applications.count(names, topic) == 0).then(|| {
+        FailureReason::new(
+            "expect",
+            FailureKind::NothingTested,
+            format!("{topic} has no records, so there are no values to compare"),
+        )
+    });
+    Requirement {
+        description: format!("the last values of {} in {topic} are as expected", counted(wanted.len(), "key")),
+        failure: unknown_topic("expect", topic, names).or(wrong).or(empty).map(|failure| failure.about(topic)),
+    }
+}
+
+/// Removes the whitespace around each expected key and value, unless the topic has the key or value with that whitespace.
+fn without_padding(wanted: &Contents, found: &Contents) -> Contents {
+    let mut values = Contents::new();
+    for (key, value) in wanted {
+        let trimmed = key.trim_ascii();
+        // Two keys must not collapse into one, because one of their values would then be ignored.
+        let is_exact = found.contains_key(key) || wanted.contains_key(trimmed) || values.contains_key(trimmed);
+        let key = if is_exact { key } else { trimmed };
+        let value = if found.get(key) == Some(value) { value } else { value.trim_ascii() };
+        values.insert(key.to_vec(), value.to_vec());
+    }
+    values
+}
+
+fn within(limit: Duration, findings: &Findings) -> Requirement {
+    let slowest = findings.slowest.iter().max_by_key(|(_, wait)| **wait).filter(|(_, wait)| **wait > limit);
+    let too_slow = if findings.longest_wait > limit {
+        Some(format!("a write waited {} for its response", seconds(findings.longest_wait)))
+    } else {
+        slowest.map(|(group, wait)| {
+            format!("a record waited {} for group {} to commit its offset", seconds(*wait), escaped(group.as_bytes()))
+        })
+    };
+    let failure = too_slow.map(|summary| FailureReason::new("within", FailureKind::TooSlow, summary));
+    Requirement { description: format!("no wait exceeded {}", seconds(limit)), failure }
+}
+
+fn seconds(time: Duration) -> String {
+    let tenths = time.0.saturating_add(50_000) / 100_000;
+    format!("{}.{} s", tenths / 10, tenths % 10)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn contents(pairs: &[(&str, &str)]) -> Contents {
+        pairs.iter().map(|(key, value)| ((*key).into(), (*value).into())).collect()
+    }
+
+    #[test]
+    fn whitespace_around_an_expected_key_or_value_is_optional() {
+        let found = contents(&[("pans", "3"), ("pots", "12"), (" padded ", " 1")]);
+        assert_eq!(without_padding(&contents(&[("pans ", " 3"), ("\tpots", "12\t"), (" padded ", " 1")]), &found), found);
+    }
+
+    #[test]
+    fn two_expected_keys_that_differ_only_in_spaces_are_both_compared() {
+        let wanted = contents(&[("pans", "3"), ("pans ", "4")]);
+        assert_eq!(without_padding(&wanted, &contents(&[("pans", "4")])), wanted);
+    }
+
+    #[test]
+    fn the_longest_wait_decides() {
+        let findings = Findings { longest_wait: Duration::from_millis(3_300), ..Findings::default() };
+        let summary = |limit| within(Duration::from_secs(limit), &findings).failure.map(|failure| failure.summary);
+        assert_eq!(summary(4), None);
+        assert_eq!(summary(3).as_deref(), Some("a write waited 3.3 s for its response"));
+    }
+}

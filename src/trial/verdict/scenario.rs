@@ -1,0 +1,261 @@
+//! The verdict on a run of a scenario, which compares the run with the scenario's description and its expected results.
+
+use std::collections::BTreeSet;
+
+use super::reason::{RECORDS, SERVICE, TOPICS};
+use super::{Allowance, FailureKind, FailureReason, Verdict, check_names, faults, lost_clause};
+use crate::check::{Account, CheckResult, Checks, Counts, Status, claim};
+use crate::ids::ProcessId;
+use crate::scenario::{Comparison, CountSpec, Expectation, Scenario};
+use crate::sim::host::RunSummary;
+use crate::trace::{Names, Trace};
+use crate::trial::batch::COUNTS;
+use crate::trial::{failures, is_violated};
+
+/// The name of the scenario that a served cluster records.
+const SESSION: &str = "session";
+/// The check that reports partitions without a leader, once the cluster has had time to recover.
+const CONVERGES: &str = "converges";
+/// The checks that report skipped records. A scenario that expects one of these checks to be violated also expects the skip.
+const SKIP_CHECKS: [&str; 3] = ["processed-at-least-once", "no-poll-skip", "healthy"];
+/// The counters of consumed records. A scenario that sets an upper limit for one of them states how many records are skipped.
+const CONSUMED_COUNTS: [&str; 2] = ["processed", "reads"];
+
+/// Whether the code of a scenario's services took part in a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ServiceCode<'a> {
+    /// The test provided functions for the services with these names. The test reports how the functions ended.
+    Provided(&'a [&'a str]),
+    /// The run is a saved trace, which shows only what the services did.
+    Recorded,
+}
+
+/// The evidence for the verdict on a run of a scenario.
+#[derive(Clone, Copy, Debug)]
+pub struct RunEvidence<'a> {
+    /// The scenario, with the settings that the run's seed selected.
+    pub scenario: &'a Scenario,
+    pub checks: &'a [CheckResult],
+    pub counts: &'a Counts,
+    pub account: &'a Account,
+    pub names: &'a Names,
+    /// The simulator's statistics, which a saved trace does not contain.
+    pub summary: Option<&'a RunSummary>,
+    pub services: ServiceCode<'a>,
+}
+
+impl Verdict {
+    /// Evaluates a saved trace of `scenario`. Also returns the results of the checks and the client summary.
+    #[must_use]
+    pub fn of_trace(scenario: &Scenario, trace: &Trace) -> (Self, Vec<CheckResult>, Account) {
+        let scenario = &scenario.drawn(trace.run().map_or(scenario.seed, |run| run.seed));
+        let mut checks = Checks::new(scenario.promises());
+        checks.keep_account();
+        trace.events.iter().for_each(|event| checks.observe(event));
+        let (counts, account, names) = (*checks.counts(), checks.account().unwrap_or_default(), checks.names().clone());
+        let checks = checks.finish();
+        let services = ServiceCode::Recorded;
+        let evidence =
+            RunEvidence { scenario, checks: &checks, counts: &counts, account: &account, names: &names, summary: None, services };
+        (Self::of_run(&evidence), checks, account)
+    }
+
+    /// Evaluates a run of a scenario.
+    ///
+    /// If the scenario has no `[expect]` table, only a violated check is a binding failure. If the scenario has no expectation for its
+    /// settings, no failure is binding.
+    #[must_use]
+    pub fn of_run(evidence: &RunEvidence<'_>) -> Self {
+        let RunEvidence { scenario, checks, account, .. } = *evidence;
+        let alternative = scenario.rule().map(|rule| format!(" (alternative `{}`)", rule.name)).unwrap_or_default();
+        let expectation = scenario.expectation();
+        let mut verdict = Self { subject: format!("{}{alternative}", scenario.name), ..Self::default() };
+        verdict.add_services(evidence);
+        verdict.failures.extend(failures(scenario, checks).map(FailureReason::of_check));
+        verdict.add_expectation(evidence);
+        verdict.failures.extend(
+            faults::indexed(&scenario.faults).filter_map(|(index, fault)| faults::failure(index, fault, &account.activity)),
+        );
+        verdict.add_records(account);
+        if checks.iter().all(|check| check.name != CONVERGES || (!is_violated(check) && check.known.is_none())) {
+            verdict.add_leaderless(account);
+        }
+        verdict.add_workload(evidence);
+        if scenario.name == SESSION && evidence.summary.is_none() {
+            let untested =
+                "duplicated, reordered and unread records of external applications, which only `tribunal test` evaluates";
+            verdict.not_tested.push(untested.to_owned());
+        }
+        verdict.add_warnings(evidence);
+        // The problems that `[expect]` allows are part of the scenario's design, so they stay allowed with other settings.
+        verdict.allow(&allowances(expectation.unwrap_or(&scenario.expect)));
+
+        let is_stated = expectation.is_some_and(|expectation| expectation.is_stated || *expectation != Expectation::default());
+        for failure in &mut verdict.failures {
+            failure.is_binding = is_stated || (expectation.is_some() && failure.is_violated_check);
+        }
+        verdict.is_unexpected = expectation.is_none();
+        let missing = if expectation.is_some() { "no [expect] table" } else { "no expectation for these settings" };
+        verdict.why_not_binding = format!("{} has {missing}", verdict.subject);
+        verdict.confirmed = vec![verdict.describe_checks(expectation, checks)];
+        verdict
+    }
+
+    fn add_expectation(&mut self, evidence: &RunEvidence<'_>) {
+        let RunEvidence { scenario, checks, counts, .. } = *evidence;
+        let (none, subject) = (Expectation::default(), self.subject.clone());
+        let expectation = scenario.expectation().unwrap_or(&none);
+        for check in checks {
+            let is_listed = |names: &[String]| names.iter().any(|name| name == check.name);
+            let name = check.name;
+            let failure = if is_listed(&expectation.violated) && !is_violated(check) {
+                let summary = format!("{subject} expects a violation of the check {name}, which did not occur");
+                FailureReason::new(name, FailureKind::MissingViolation, summary)
+            } else if check.status == Status::NotExercised && (is_listed(&expectation.holds) || claim(name).is_none()) {
+                FailureReason::new(name, FailureKind::NothingTested, format!("the run never exercised the check {name}"))
+                    .with_detail("no run exercised this check, so nothing was tested".to_owned())
+            } else {
+                continue;
+            };
+            self.failures.push(failure.depending_on_seed());
+        }
+        self.add_counts(scenario, counts);
+    }
+
+    /// Adds a failure for each count in `[expect]` that is wrong.
+    pub(super) fn add_counts(&mut self, scenario: &Scenario, counts: &Counts) {
+        for (name, detail) in unmet_counts(scenario, counts) {
+            let summary = format!("in {}, the count of {detail}", self.subject);
+            self.failures.push(FailureReason::new(COUNTS, FailureKind::WrongCount(name.to_owned()), summary).with_detail(detail));
+        }
+    }
+
+    /// Adds a failure for each topic that was never created, and a failure if the scenario's clients achieved nothing.
+    fn add_workload(&mut self, evidence: &RunEvidence<'_>) {
+        let RunEvidence { scenario, counts, names, .. } = *evidence;
+        // A scenario that expects a violation or a count says what the run must show, even if no record gets through.
+        let is_specific = scenario.expectation().is_some_and(|it| !it.violated.is_empty() || !it.counts.is_empty());
+        let created: BTreeSet<&str> = names.topics().map(|(_, name)| name).collect();
+        for topic in scenario.topics.iter().map(|topic| topic.name.as_str()).filter(|topic| !created.contains(topic)) {
+            let summary = format!("topic `{topic}` was never created, because the CreateTopics request was rejected or timed out");
+            if is_specific {
+                self.warnings.push(summary);
+            } else {
+                self.failures.push(FailureReason::new(TOPICS, FailureKind::UnknownTopic, summary).about(topic).depending_on_seed());
+            }
+        }
+        let sends = |producer: &crate::scenario::ProducerSpec| producer.load.is_some() || !producer.sends.is_empty();
+        if counts.acked > 0 || counts.reads > 0 {
+            let idle = evidence.account.readers.iter().filter(|reader| reader.received == 0);
+            let noun = |is_group: bool| if is_group { "group" } else { "consumer" };
+            self.not_tested.extend(idle.map(|it| format!("{} {}, which received no record", noun(it.is_group), it.name)));
+        } else if scenario.producers.iter().any(sends) && !is_specific {
+            let summary = "no record was acknowledged or read, so nothing was tested";
+            self.failures.push(FailureReason::new(RECORDS, FailureKind::NothingTested, summary).depending_on_seed());
+        } else {
+            self.not_tested.push("the guarantees for records, because no record was acknowledged or read".to_owned());
+        }
+    }
+
+    fn add_services(&mut self, evidence: &RunEvidence<'_>) {
+        let RunEvidence { scenario, account, names, services, .. } = *evidence;
+        if services == ServiceCode::Recorded {
+            let is_simulated = |process: ProcessId| {
+                scenario.producers.iter().any(|producer| producer.setup.process == process)
+                    || scenario.consumers.iter().any(|consumer| consumer.setup.process == process)
+            };
+            for halt in account.activity.halts.iter().filter(|halt| !is_simulated(halt.process)) {
+                let name = names.process(halt.process);
+                let summary = format!("`{name}` stopped at {}, because {}", halt.at, halt.why);
+                self.failures
+                    .push(FailureReason::new(SERVICE, FailureKind::ServiceError, summary).about(&name).at(Some(halt.step)));
+            }
+        }
+        for service in scenario.services.iter().map(|service| &service.setup) {
+            let name = service.name.as_str();
+            let (kind, summary) = match services {
+                ServiceCode::Provided([]) => (
+                    FailureKind::ServiceWithoutFunction,
+                    format!("service `{name}` does nothing in this run, because only a Rust test can provide a service's code"),
+                ),
+                ServiceCode::Provided(functions) if !functions.contains(&name) => (
+                    FailureKind::ServiceWithoutFunction,
+                    format!(
+                        "the scenario declares the service `{name}`, but the test has functions only for `{}`",
+                        functions.join("`, `")
+                    ),
+                ),
+                _ if !account.activity.active.contains(&service.process) => {
+                    (FailureKind::NothingTested, format!("`{name}` neither produced nor consumed a record, so nothing was tested"))
+                }
+                _ => continue,
+            };
+            self.failures.push(FailureReason::new(SERVICE, kind, summary).about(name));
+        }
+    }
+
+    fn add_warnings(&mut self, evidence: &RunEvidence<'_>) {
+        let RunEvidence { scenario, checks, summary, .. } = *evidence;
+        // A scripted fault that fires without any effect is probably an error in the scenario. A random fault needs no warning,
+        // because it can fire when no suitable target exists.
+        for fault in
+            summary.iter().flat_map(|summary| &summary.faults).filter(|fault| !fault.is_random && fault.effect.is_nothing())
+        {
+            if self.failures.iter().all(|failure| failure.subject != fault.text) {
+                self.warnings.push(format!("this fault had no effect: {}", fault.text));
+            }
+        }
+        for pin in summary.iter().flat_map(|summary| &summary.unmet_pins) {
+            self.warnings.push(format!("the run never reached this pinned choice: {}", scenario.pin_text(pin)));
+        }
+        for check in checks.iter().filter(|check| check.decides && check.status == Status::AtRisk) {
+            self.warnings.push(format!("{} is at risk at the end of the run: {}", check.name, check.detail));
+        }
+        let known =
+            checks.iter().filter(|check| check.status == Status::NotPromised).filter_map(|check| Some((check.known?, check)));
+        self.warnings.extend(known.map(|(fault, check)| format!("{fault} (detected by {})", check.name)));
+        self.warnings.extend(scenario.notes.iter().cloned());
+        self.warnings
+            .extend(scenario.no_effect.iter().map(|key| format!("this Kafka setting has no effect in the simulator: {key}")));
+    }
+
+    /// Returns the clause that the conclusion uses if the run has no failure.
+    fn describe_checks(&self, expectation: Option<&Expectation>, checks: &[CheckResult]) -> String {
+        let name = &self.subject;
+        let violated: Vec<&str> = checks.iter().filter(|check| is_violated(check)).map(|check| check.name).collect();
+        let skipped = self.allowed.iter().find(|failure| failure.kind == FailureKind::SkippedRecords);
+        match (expectation, lost_clause(self.lost_records), skipped) {
+            (None, ..) if violated.is_empty() => "no check was violated".to_owned(),
+            (None, ..) => format!("the run violated {}", check_names(&violated)),
+            (Some(expectation), Some(lost), _) if expectation.violated.is_empty() => {
+                format!("{lost}, but no guarantee covers this loss in {name}")
+            }
+            (_, Some(lost), _) => format!("{lost}, as {name} expects"),
+            (_, _, Some(skipped)) if violated.is_empty() => format!("{}, which {name} allows", skipped.summary),
+            _ if violated.is_empty() => format!("{name} violated no check"),
+            (Some(expectation), ..) => {
+                let is_expected = violated.iter().all(|name| expectation.violated.iter().any(|it| it == name));
+                format!("{name} {} the violation of {}", if is_expected { "expects" } else { "allows" }, check_names(&violated))
+            }
+        }
+    }
+}
+
+/// Returns the problems that an expectation allows, either by name or because it expects their consequences.
+fn allowances(expectation: &Expectation) -> Vec<Allowance> {
+    let named = expectation.named();
+    let limits_consumption = |count: &CountSpec| {
+        CONSUMED_COUNTS.contains(&count.count.as_str())
+            && matches!(count.comparison, Comparison::Less | Comparison::AtMost | Comparison::Equal)
+    };
+    let expects_skip = SKIP_CHECKS.iter().any(|check| named.contains(*check)) || expectation.counts.iter().any(limits_consumption);
+    let implied = [expects_skip.then_some(Allowance::Skipped), named.contains(CONVERGES).then_some(Allowance::Leaderless)];
+    expectation.allow.iter().copied().chain(implied.into_iter().flatten()).collect()
+}
+
+/// Returns the name and a description of each counter in `counts` that does not meet the expectation.
+pub(in crate::trial) fn unmet_counts<'a>(scenario: &'a Scenario, counts: &'a Counts) -> impl Iterator<Item = (&'a str, String)> {
+    let expected = scenario.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
+    let unmet = expected.iter().filter(|count| !count.is_met(counts));
+    unmet.map(|count| (count.count.as_str(), format!("{} is {}, expected {}", count.count, count.actual(counts), count.wanted())))
+}

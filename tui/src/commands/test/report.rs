@@ -1,0 +1,153 @@
+//! The report that `tribunal test` prints after the application has exited.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tribunal::check::Account;
+use tribunal::event::counted;
+use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason, Requirement, Verdict};
+use tribunal_serve::application::Findings;
+
+use super::answers::HarmedAnswers;
+use super::process::End;
+use crate::commands::output::in_line;
+use crate::commands::{json, verdict};
+
+/// The maximum number of partitions or groups listed for each kind of finding.
+const NAMED: usize = 8;
+
+pub(super) struct Report<'a> {
+    pub(super) verdict: &'a Verdict,
+    pub(super) findings: Findings,
+    pub(super) account: Account,
+    /// The response faults from both the command line and the scenario.
+    pub(super) answers: Vec<HarmedAnswers>,
+    /// Each message about a rejected client, with the number of times that it occurred.
+    pub(super) refusals: BTreeMap<String, u64>,
+    pub(super) end: End,
+    pub(super) took: Duration,
+}
+
+impl Report<'_> {
+    /// Returns the problems of one kind, whether or not the test allows them.
+    fn problems(&self, kind: Allowance) -> impl Iterator<Item = &FailureReason> {
+        self.verdict.failures.iter().chain(&self.verdict.allowed).filter(move |problem| problem.allowance() == Some(kind))
+    }
+
+    /// Returns the text that precedes the result line.
+    pub(super) fn rows(&self) -> String {
+        let Findings { stored, written, lost, doubled, disorder, scattered, unread, open, errors, longest_wait, .. } =
+            &self.findings;
+        let mut text: String =
+            self.verdict.warnings.iter().map(|note| format!("note: {note}\n")).chain(["\n".to_owned()]).collect();
+        let mut row = |name: &str, what: &str| {
+            let _ = writeln!(text, "  {name:<10} {}", in_line(what));
+        };
+        let end = match &self.end {
+            End::Exited(Some(status)) => format!("exited with status {status}"),
+            End::Exited(None) => "was killed by a signal".to_owned(),
+            End::TimedOut => "exceeded --timeout and was killed".to_owned(),
+            End::Interrupted => "was interrupted".to_owned(),
+        };
+        row("command", &format!("{end} after {:.1} s", self.took.as_secs_f64()));
+        if *stored > 0 {
+            let (written, wait) = (counted(written, "record"), longest_wait.as_millis());
+            row("written", &format!("{written} acknowledged, {stored} stored; the slowest response took {wait} ms"));
+        }
+        for (partition, lost) in lost.iter().take(NAMED) {
+            row("lost", &format!("{} in {partition}: {}", counted(lost.records, "acknowledged record"), lost.why));
+        }
+        for (partition, count) in doubled.iter().take(NAMED) {
+            row("duplicates", &format!("{} stored twice in {partition}", counted(count, "record")));
+        }
+        for (partition, count) in disorder.iter().take(NAMED) {
+            row("reordered", &format!("{} stored out of order in {partition}", counted(count, "record")));
+        }
+        for (topic, count) in scattered.iter().take(NAMED) {
+            row("scattered", &format!("{} spread over several partitions of {topic}", counted(count, "key")));
+        }
+        let groups = || self.account.readers.iter().filter(|reader| reader.is_group);
+        for (group, lag) in groups().flat_map(|group| group.lag.iter().map(move |lag| (&group.name, lag))).take(NAMED) {
+            row("read", &format!("group {group}: {lag}"));
+        }
+        for problem in self.problems(Allowance::Skipped).take(NAMED) {
+            row("skipped", &problem.detail);
+        }
+        for ((group, partition), count) in unread.iter().take(NAMED) {
+            row("unread", &format!("group {} did not commit {} in {partition}", group, counted(count, "record")));
+        }
+        for part in self.verdict.not_tested.iter().take(NAMED) {
+            row("not tested", part);
+        }
+        for HarmedAnswers { text, count, .. } in self.answers.iter().filter(|answer| answer.count > 0) {
+            row("injected", &format!("`{text}` affected {}", counted(count, "response")));
+        }
+        for id in open.iter().take(NAMED) {
+            row("open", &format!("the last transaction of {} was neither committed nor aborted", id));
+        }
+        for (what, times) in self.refusals.iter().take(NAMED) {
+            row("rejected", &format!("{what} ({times}×)"));
+        }
+        for problem in self.problems(Allowance::Unused) {
+            row("unused", &problem.detail);
+        }
+        for (subject, problem) in self.account.cluster_lines().iter().take(NAMED) {
+            row("cluster", &format!("{subject}: {problem}"));
+        }
+        if !errors.is_empty() {
+            row("errors", &listed(errors));
+        }
+        text
+    }
+
+    /// Returns the report as JSON. Other programs depend on the JSON keys.
+    pub(super) fn json(&self, seed: u64) -> Value {
+        let findings = &self.findings;
+        let status = if let End::Exited(status) = self.end { status } else { None };
+        let unread = findings
+            .unread
+            .iter()
+            .map(|((group, partition), count)| json!({ "group": group, "partition": partition, "records": count }));
+        let errors = findings.errors.iter().map(|((api, error), count)| json!({ "api": api, "error": error, "times": count }));
+        let slowest: BTreeMap<&String, u64> = findings.slowest.iter().map(|(group, wait)| (group, wait.0)).collect();
+        let reasons = self.verdict.failures.iter().filter(|failure| failure.kind != FailureKind::ApplicationFailed);
+        let expected = self.verdict.requirements.iter().map(|Requirement { description, failure }| {
+            json!({ "expected": description, "met": failure.is_none(), "instead": failure.as_ref().map(|failure| &failure.summary) })
+        });
+        json!({
+            "met": self.verdict.is_passed(),
+            "verdict": verdict::json(self.verdict),
+            "summary": json::of_account(&self.account),
+            "seed": seed,
+            "reasons": reasons.map(|failure| &failure.summary).collect::<Vec<_>>(),
+            "status": status,
+            "timed_out": self.end == End::TimedOut,
+            "took_us": u64::try_from(self.took.as_micros()).unwrap_or(u64::MAX),
+            "clients": findings.clients,
+            "acknowledged": findings.written,
+            "stored": findings.stored,
+            "lost": findings.lost.iter().map(|(partition, lost)| (partition, lost.records)).collect::<BTreeMap<_, _>>(),
+            "lost_why": findings.lost.iter().map(|(partition, lost)| (partition, &lost.why)).collect::<BTreeMap<_, _>>(),
+            "doubled": findings.doubled,
+            "disorder": findings.disorder,
+            "scattered": findings.scattered,
+            "unread": unread.collect::<Vec<_>>(),
+            "unjudged": findings.unjudged,
+            "open_transactions": findings.open,
+            "longest_write_us": findings.longest_wait.0,
+            "longest_read_us": slowest,
+            "errors": errors.collect::<Vec<_>>(),
+            "expected": expected.collect::<Vec<_>>(),
+            "unused_faults": self.problems(Allowance::Unused).map(|problem| &problem.subject).collect::<Vec<_>>(),
+            "refused": self.refusals,
+            "notes": self.verdict.warnings,
+        })
+    }
+}
+
+fn listed(errors: &BTreeMap<(&'static str, &'static str), u64>) -> String {
+    let all = errors.iter().take(NAMED).map(|((api, error), count)| format!("{api}: {error} {count}"));
+    all.collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,52 @@
+//! Prints the parts of a [`Verdict`] that all commands have in common.
+
+use serde_json::{Value, json};
+use tribunal::{FailureReason, Verdict};
+
+use super::output::{self, in_line};
+use super::problem::Problem;
+
+/// Returns the `verdict` object of every command's JSON output. Other programs depend on its keys.
+pub(crate) fn json(verdict: &Verdict) -> Value {
+    let reasons = |reasons: &[FailureReason]| -> Vec<Value> {
+        let reason = |reason: &FailureReason| {
+            json!({
+                "check": reason.check,
+                "kind": reason.kind.name(),
+                "summary": reason.summary,
+                "detail": reason.detail,
+                "subject": reason.subject,
+                "step": reason.step.map(|step| step.0),
+            })
+        };
+        reasons.iter().map(reason).collect()
+    };
+    json!({
+        "status": verdict.status().word(),
+        "failures": reasons(&verdict.failures),
+        "allowed": reasons(&verdict.allowed),
+        "warnings": verdict.warnings,
+        "not_tested": verdict.not_tested,
+    })
+}
+
+/// Returns the failures that a report must show before anything else. The report explains a violated check further down, so such a
+/// failure comes first only if the exit status does not reveal it.
+pub(crate) fn leading_problems(verdict: &Verdict) -> impl Iterator<Item = String> {
+    let leading = verdict.failures.iter().filter(|failure| !failure.is_violated_check() || !failure.is_binding);
+    leading.map(|failure| match failure.is_violated_check() {
+        true => format!("{}: {}", failure.summary, in_line(&failure.detail)),
+        false if failure.subject.is_empty() => in_line(&failure.summary).into_owned(),
+        false => in_line(&failure.detail).into_owned(),
+    })
+}
+
+pub(crate) fn print_problems(verdict: &Verdict) -> Result<(), Problem> {
+    leading_problems(verdict).try_for_each(|problem| output::line(&format!("Problem: {problem}")))
+}
+
+/// Prints the warnings and the parts that were not tested.
+pub(crate) fn print_notes(verdict: &Verdict) -> Result<(), Problem> {
+    verdict.warnings.iter().try_for_each(|warning| output::line(&format!("warning: {}", in_line(warning))))?;
+    verdict.not_tested.iter().try_for_each(|part| output::line(&format!("Not tested: {}", in_line(part))))
+}

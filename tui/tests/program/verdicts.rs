@@ -1,0 +1,166 @@
+//! Runs the table of verdict rules through every command, the library and `Served`, and tests what a verdict reports.
+
+#![allow(clippy::indexing_slicing, clippy::disallowed_methods, reason = "a test may panic, and waits for a program")]
+
+mod application;
+mod reports;
+
+use std::io::{BufRead as _, BufReader};
+use std::path::Path;
+use std::process::{Command, Output, Stdio};
+
+use serde_json::Value;
+use tribunal::{Scenario, Verdict};
+use tribunal_tests::verdict_rules::{Clients, Rule, rules_for};
+use tribunal_tui::learn::{Exercise, StudentAnswer, grade};
+
+fn command(folder: &Path, arguments: &[&str]) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+    command.args(arguments).current_dir(folder);
+    command
+}
+
+fn tribunal(folder: &Path, arguments: &[&str]) -> Output {
+    command(folder, arguments).output().expect("the binary was built")
+}
+
+fn stdout(output: &Output) -> String {
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+/// Creates a directory that contains the scenario as `test.toml`.
+fn folder_with(scenario: &str) -> tempfile::TempDir {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    std::fs::write(folder.path().join("test.toml"), scenario).expect("the directory is writable");
+    folder
+}
+
+fn kinds(verdict: &Verdict) -> Vec<&str> {
+    verdict.failures.iter().map(|failure| failure.kind.name()).collect()
+}
+
+/// Asserts that the JSON output and the exit status of a command agree with a row of the table.
+#[track_caller]
+fn assert_command(rule: &Rule, front_end: &str, output: &Output) {
+    let json: Value =
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{} through {front_end}: {output:?}", rule.name));
+    let failures = json["verdict"]["failures"].as_array().expect("the output has a verdict");
+    rule.assert_kinds(front_end, &failures.iter().filter_map(|failure| failure["kind"].as_str()).collect::<Vec<_>>());
+    assert_eq!(output.status.code(), Some(rule.failure.is_some().into()), "{} through {front_end}", rule.name);
+}
+
+#[test]
+fn the_commands_and_the_library_apply_every_rule_to_simulated_clients() {
+    for rule in rules_for(Clients::Simulated) {
+        let text = rule.scenario(Clients::Simulated);
+        let (scenario, folder) = (Scenario::read(&text, "test.toml").expect("the scenario is valid"), folder_with(&text));
+        let (outcome, folder) = (tribunal::run(&scenario, 1), folder.path());
+        rule.assert_kinds("tribunal::run", &kinds(&outcome.verdict));
+        rule.assert_kinds("tribunal::run_seeds", &kinds(&Verdict::of_batch(&tribunal::run_seeds(&scenario, 1..3))));
+
+        let run = tribunal(folder, &["run", "test.toml", "--seed", "1", "--json"]);
+        match rule.failure {
+            Some("fault-missed") => assert_eq!(run.status.code(), Some(2), "a missing target is an error in the scenario"),
+            _ => assert_command(rule, "run", &run),
+        }
+        assert_command(
+            rule,
+            "explore",
+            &tribunal(folder, &["explore", "test.toml", "--seeds", "1..3", "--results", "r", "--json"]),
+        );
+        assert_command(rule, "merge", &tribunal(folder, &["merge", "r", "--json"]));
+
+        outcome.trace.expect("the trace was kept").write(&folder.join("t.trace")).expect("the directory is writable");
+        // A trace does not show whether a service had a function, but it shows that the service did nothing.
+        let failure = rule.failure.map(|kind| if kind == "service-without-function" { "nothing-tested" } else { kind });
+        assert_command(&Rule { failure, ..*rule }, "check", &tribunal(folder, &["check", "t.trace", "--json"]));
+    }
+}
+
+#[test]
+fn the_grader_applies_every_rule() {
+    let exercise = "chapter = 1\ntitle = \"\"\nminutes = 1\ntask = \"\"\nstarter-fails = []\nhints = [\"\", \"\", \"\"]\nnote = \"\"\n\
+        [[goals]]\ntext = \"\"\nwhy = \"\"\nseeds = 1\nholds = [\"acks-all-durable\"]\n";
+    let exercise = Exercise::read("01-test", exercise).expect("the exercise is valid");
+    for rule in rules_for(Clients::Simulated) {
+        // The goals of an exercise replace the counts in `[expect]`.
+        let mut exercise = exercise.clone();
+        if rule.failure == Some("wrong-count") {
+            exercise.goals[0].counts.insert("acked".to_owned(), "= 5".to_owned());
+        }
+        let answer = StudentAnswer { scenario: Some(rule.scenario(Clients::Simulated)), ..StudentAnswer::default() };
+        let report = grade(&exercise, &answer, 1).expect("the scenario is valid");
+        assert_eq!(
+            report.is_passed(),
+            rule.failure.is_none(),
+            "{}: {:?}",
+            rule.name,
+            report.first_miss().map(|(_, miss)| &miss.found)
+        );
+    }
+}
+
+/// Runs `tribunal test` with an application that implements the row's workload.
+fn test_application(folder: &Path, rule: &Rule) -> Output {
+    // The command prints the bootstrap addresses and exits when its input is closed.
+    let arguments = ["test", "test.toml", "--json", "--session", "s", "--", "sh", "-c", "echo $KAFKA_BOOTSTRAP_SERVERS; cat"];
+    let mut child = command(folder, &arguments);
+    let mut child =
+        child.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the binary was built");
+    let mut addresses = String::new();
+    BufReader::new(child.stderr.as_mut().expect("standard error is a pipe")).read_line(&mut addresses).expect("it prints UTF-8");
+    assert!(addresses.starts_with("127.0.0.1:"), "{}: {addresses}", rule.name);
+    application::run(rule, addresses.trim());
+    child.wait_with_output().expect("the test ends")
+}
+
+#[test]
+fn test_replay_and_served_apply_every_rule_to_an_external_application() {
+    let through_commands = |rule: &Rule| {
+        let folder = folder_with(&rule.scenario(Clients::External));
+        assert_command(rule, "test", &test_application(folder.path(), rule));
+        // A session does not store `[expect]`, and a replay that reproduces its session keeps the exit status 0.
+        let replay = tribunal(folder.path(), &["replay", "s"]);
+        if rule.expect.is_empty() && rule.failure != Some("nothing-tested") {
+            let text = stdout(&replay);
+            assert!(text.starts_with("Problem: ") && text.contains("\nNO VERDICT: "), "{} through replay: {text}", rule.name);
+        }
+        assert_eq!(replay.status.code(), Some(0), "{} through replay", rule.name);
+    };
+    let through_served = |rule: &Rule| {
+        let scenario = Scenario::read(&rule.scenario(Clients::External), "test.toml").expect("the scenario is valid");
+        let cluster = tribunal_serve::Served::start(Some(&scenario), 1).expect("there are free ports");
+        application::run(rule, cluster.bootstrap());
+        rule.assert_kinds("Served", &kinds(&cluster.verdict()));
+    };
+    // The rows mostly wait for real time to pass, so they run concurrently.
+    std::thread::scope(|scope| {
+        for rule in rules_for(Clients::External) {
+            scope.spawn(|| through_commands(rule));
+            scope.spawn(|| through_served(rule));
+        }
+    });
+}
+
+#[test]
+fn a_fault_that_served_rejected_fails_the_verdict() {
+    let cluster = tribunal_serve::Served::start(None, 1).expect("there are free ports");
+    cluster.inject("crash = \"controller\"").expect("the controller is up");
+    cluster.inject("crash = \"coordinator(packers)\"").expect_err("no group has a coordinator yet");
+    let verdict = cluster.verdict();
+    assert!(verdict.failures.iter().any(|failure| failure.subject.contains("coordinator(packers)")), "{verdict}");
+}
+
+#[test]
+fn without_expectations_run_keeps_status_0_and_puts_the_problem_first() {
+    let rule = rules_for(Clients::Simulated).find(|rule| rule.name == "retention").expect("the table has this row");
+    let stated = rule.scenario(Clients::Simulated);
+    for (scenario, settings) in [(stated.replace("[expect]\n", ""), &[][..]), (stated, &["--set", "producer.shop.linger.ms=1"])] {
+        let folder = folder_with(&scenario);
+        let run = |more: &[&str]| tribunal(folder.path(), &[&["run", "test.toml"], settings, more].concat());
+        let text = stdout(&run(&[]));
+        assert!(text.starts_with("Problem: group packers never received 2 records in orders-0 (offsets 1 to 2)"), "{text}");
+        assert!(text.contains("\nNO VERDICT: group packers skipped 2 acknowledged records"), "{text}");
+        assert_eq!((run(&[]).status.code(), run(&["--strict"]).status.code()), (Some(0), Some(1)));
+    }
+}

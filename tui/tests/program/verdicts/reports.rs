@@ -1,0 +1,84 @@
+//! Tests that a verdict reports what an operator would look for.
+
+use super::{folder_with, stdout, tribunal};
+
+const HEAD: &str = "name = \"report\"\nedition = 2\nprofile = \"kafka\"\n";
+
+/// Returns the output of a command, with the words of wrapped lines joined by single spaces.
+fn output(scenario: &str, arguments: &[&str]) -> String {
+    let folder = folder_with(&format!("{HEAD}{scenario}"));
+    stdout(&tribunal(folder.path(), arguments)).split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+fn run(scenario: &str) -> String {
+    output(scenario, &["run", "test.toml"])
+}
+
+#[test]
+fn a_slow_consumer_is_reported_with_its_longest_wait_and_its_peak_lag() {
+    // The group processes 5 of the 10 records per second. The last of the 100 records is written at 15 s and processed at 25 s.
+    let scenario = r#"
+duration = "30s"
+cluster = { brokers = 3, config = { "group.initial.rebalance.delay.ms" = 0 } }
+topics = [{ name = "orders" }]
+producers = [{ id = "shop", topic = "orders", load = { from = "5s", until = "15s", rate = 10 } }]
+consumers = [{ id = "packer", group = "packers", topics = ["orders"], processing = { per-record = "200ms", commit = "after" } }]
+"#;
+    let json: serde_json::Value =
+        serde_json::from_str(&output(scenario, &["run", "test.toml", "--json"])).expect("the output is JSON");
+    let lag = &json["clients"]["readers"][0]["lag"][0];
+    let (wait, peak, peak_at) = (lag["longest_wait_us"].as_u64(), lag["peak"].as_u64(), lag["peak_at_us"].as_u64());
+    assert!(matches!((wait, peak, peak_at), (Some(10_000_000..10_500_000), Some(50..=53), Some(14_700_000..15_300_000))), "{lag}");
+    assert!(run(scenario).contains("records in orders waited up to 10."));
+}
+
+#[test]
+fn a_replica_outside_the_isr_is_reported_with_the_expired_certificate_that_keeps_it_out() {
+    let text = run(r#"
+duration = "40s"
+cluster = { brokers = 3 }
+topics = [{ name = "orders", assignment = [[2, 1, 3]] }]
+certificates = [{ of = "b2", until = "10s" }]
+producers = [{ id = "shop", topic = "orders", load = { from = "2s", until = "30s", rate = 1 } }]
+faults = [{ at = "20s", shutdown = "b1", restart-after = "2s" }]
+"#);
+    assert!(text.contains("b1 out of the ISR of orders-0 for the last 19."), "{text}");
+    assert!(text.contains("b1 rejects the certificate of b2, which expired at 10.000s"), "{text}");
+    assert!(text.contains("b2 the certificate expired at 10.000s"), "{text}");
+}
+
+#[test]
+fn a_timeout_is_reported_with_the_error_behind_it() {
+    let text = run(r#"
+duration = "130s"
+cluster = { brokers = 3, kafka = "3.6" }
+topics = [{ name = "orders", replication-factor = 3, config = { "min.insync.replicas" = 4 } }]
+producers = [{ id = "shop", topic = "orders", send = [{ at = "5s", value = "a pan" }] }]
+"#);
+    assert!(text.contains("1 send timed out after the broker had responded with NOT_ENOUGH_REPLICAS"), "{text}");
+    assert!(text.contains("min.insync.replicas (4) exceeds the replication factor (3)") && !text.contains("PASSED"), "{text}");
+}
+
+#[test]
+fn explore_reports_a_loss_that_no_guarantee_covers_in_its_first_line() {
+    let scenario = r#"
+duration = "20s"
+cluster = { brokers = 1 }
+topics = [{ name = "orders" }]
+producers = [{ id = "shop", topic = "orders", send = [{ at = "5s", value = "a pan" }] }]
+faults = [{ at = "10s", replace-disk = "b1" }]
+"#;
+    let text = output(scenario, &["explore", "test.toml", "--seeds", "0..2"]);
+    assert!(text.starts_with("report: 2 seeds, 0 failed, 2 lost acknowledged records"), "{text}");
+}
+
+#[test]
+fn a_search_fails_if_no_run_shows_what_the_scenario_requires() {
+    let scenario = "duration = \"3s\"\ncluster = { brokers = 1 }\ntopics = [{ name = \"orders\" }]\n";
+    for expectation in ["violated = [\"acks-all-durable\"]", "holds = [\"acks-all-durable\"]"] {
+        let folder = folder_with(&format!("{HEAD}{scenario}[expect]\n{expectation}"));
+        for command in [&["explore", "test.toml", "--seeds", "0..3"][..], &["run", "test.toml"]] {
+            assert_eq!(tribunal(folder.path(), command).status.code(), Some(1), "{command:?} with {expectation}");
+        }
+    }
+}
