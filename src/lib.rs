@@ -163,6 +163,7 @@
 
 pub mod book;
 mod compat;
+pub mod encoding;
 pub mod guide;
 pub mod history;
 pub mod live;

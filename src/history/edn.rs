@@ -288,6 +288,7 @@ impl<R: Read> Tokens<R> {
             match byte {
                 b'\n' => (self.current_line, is_comment) = (self.current_line + 1, false),
                 b';' => is_comment = true,
+                b'\r' => is_comment = false,
                 _ if is_comment || byte == b',' || byte.is_ascii_whitespace() => {}
                 _ => return Some(byte),
             }

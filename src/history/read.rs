@@ -7,6 +7,7 @@ use std::io::Read;
 
 use super::edn::{Bracket, Token, Tokens};
 use super::{Action, Function, History, HistoryError, Key, Moment, Operation, OperationOutcome, Scalar, Unpromised, joined};
+use crate::encoding::decode;
 
 /// The maximum combined number of operations and records. The limit exists because the checker uses 32-bit indexes.
 const RECORDS_MAX: u64 = 2_000_000_000;
@@ -21,8 +22,15 @@ pub struct ReadHistory {
 
 impl History {
     /// Parses a history, which is either a sequence of EDN maps or a single vector of maps. Map keys that the checker does not use
-    /// are ignored.
+    /// are ignored. The text may have any encoding that [`decode`] accepts.
     pub fn read(input: impl Read) -> ReadHistory {
+        let input = match decode(input) {
+            Ok(input) => input,
+            Err(error) => {
+                let error = HistoryError { line: 1, message: format!("cannot read the file: {error}") };
+                return ReadHistory { history: Self::default(), error: Some(error) };
+            }
+        };
         let mut reader = Reader {
             tokens: Tokens::new(input),
             history: Self::default(),
@@ -164,7 +172,6 @@ impl<R: Read> Reader<R> {
                     Token::Open(_) => self.tokens.skip_to(self.tokens.depth() - 1)?,
                     _ => {}
                 },
-                b"value" if entry.note.is_some() => entry.value.form = Some(self.form()?),
                 b"value" => self.value(&mut entry)?,
                 b"rebalance-log" => entry.rebalanced = self.rebalance_log()?,
                 b"seek-to-beginning?" => {
@@ -200,11 +207,16 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    /// Parses the `:value` of an operation, which is a list of either keys or actions.
+    /// Parses the `:value` of an operation, which is a list of either keys or actions, or the map of an annotation.
     fn value(&mut self, entry: &mut Entry) -> Result<(), HistoryError> {
         let depth = self.tokens.depth();
         match self.tokens.next()? {
             Token::Open(Bracket::Vector | Bracket::List | Bracket::Set) => {}
+            // An EDN map has no key order, so the `:f` that identifies an annotation may still follow.
+            token @ Token::Open(Bracket::Map) if entry.note.is_some() || entry.function.is_none() => {
+                entry.value.form = Some(self.form_of(token)?);
+                return Ok(());
+            }
             Token::Open(Bracket::Map) => return self.tokens.skip_to(depth),
             Token::Close | Token::End => return Err(self.tokens.error("expected a value after `:value`")),
             _ => return Ok(()),
@@ -416,6 +428,16 @@ impl<R> Reader<R> {
                     self.invoked.insert(process, waiting);
                     return error(format!("process {process} completes :{ended}, but it invoked :{begun} on line {line}"));
                 }
+                // An acknowledged record that is missing from the completion would escape every check.
+                let (invoked, completed) = (sends(&waiting), sends(&operation));
+                if outcome == OperationOutcome::Ok && completed < invoked.max(usize::from(function == Function::Send)) {
+                    let line = waiting.line;
+                    self.invoked.insert(process, waiting);
+                    return error(format!(
+                        "the `:value` of this :ok operation must list every record that was sent on line {line}, as in \
+                         [[:send key [offset value]]]"
+                    ));
+                }
                 (operation.invoked, operation.outcome) = (waiting.invoked, outcome);
                 // If a client crashed, its completion entry may omit the records that it tried to send.
                 if operation.actions.is_empty() && outcome != OperationOutcome::Ok {
@@ -483,6 +505,10 @@ impl<R> Reader<R> {
             Key(u32::try_from(keys.len() - 1).unwrap_or(u32::MAX))
         })
     }
+}
+
+fn sends(operation: &Operation) -> usize {
+    operation.actions.iter().filter(|action| !action.is_read).count()
 }
 
 impl Form {

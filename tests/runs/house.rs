@@ -24,6 +24,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("ids", 0),
     ("sorted", 0),
     ("book", 0),
+    ("encoding", 0),
     ("time", 1),
     ("files", 1),
     ("error", 2),

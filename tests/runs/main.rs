@@ -8,6 +8,7 @@ mod as_kafka;
 mod broken_rules;
 mod determinism;
 mod doom;
+mod encodings;
 mod fold;
 mod guides;
 mod healthy;

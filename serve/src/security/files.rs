@@ -11,8 +11,10 @@
 //! Invariant: files are never overwritten in a directory that contains unrelated files, and each file is replaced atomically.
 
 use std::fs;
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+
+use tribunal::encoding::read_text;
 
 use super::tls::UserCertificate;
 use super::{Protected, Protocol};
@@ -20,6 +22,8 @@ use super::{Protected, Protocol};
 /// The marker file that identifies a directory managed by this module.
 const MARK: &str = ".tribunal";
 const PASSWORD_MAX: u64 = 1_024;
+/// The maximum size of a password file in bytes, including the whitespace around the password.
+const PASSWORD_FILE_MAX: u64 = 4 * PASSWORD_MAX;
 
 /// The paths of one user's files.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,21 +91,20 @@ impl ClientFolder {
     /// Returns the password from the user's existing password file, if there is one.
     pub fn password_of(&self, user: &str) -> Result<Option<String>, String> {
         let path = UserFiles::of(&self.path, Some(user)).password;
-        let mut bytes = Vec::new();
-        match fs::File::open(&path) {
+        let text = match fs::File::open(&path) {
             Err(why) if why.kind() == io::ErrorKind::NotFound => return Ok(None),
-            file => file.and_then(|file| file.take(PASSWORD_MAX + 3).read_to_end(&mut bytes)).map_err(failed(&path))?,
+            file => file.and_then(|file| read_text(file, PASSWORD_FILE_MAX)).map_err(failed(&path))?,
         };
-        let password = bytes.trim_ascii_end();
+        let password = text.trim();
         // Client libraries differ in how they escape other characters, both in configuration files and in SCRAM.
-        let is_plain = |byte: &u8| byte.is_ascii_graphic() && !b"\"\\".contains(byte);
-        if password.is_empty() || password.len() as u64 > PASSWORD_MAX || !password.iter().all(is_plain) {
+        let is_plain = |byte: u8| byte.is_ascii_graphic() && !b"\"\\".contains(&byte);
+        if password.is_empty() || password.len() as u64 > PASSWORD_MAX || !password.bytes().all(is_plain) {
             return Err(format!(
                 "{}: a password must have 1 to {PASSWORD_MAX} ASCII characters and must not contain spaces, \" or \\",
                 path.display()
             ));
         }
-        Ok(Some(String::from_utf8_lossy(password).into_owned()))
+        Ok(Some(password.to_owned()))
     }
 
     pub fn write_authority(&self, pem: &str) -> Result<(), String> {

@@ -1,10 +1,11 @@
 //! Reads, creates and backs up the answer files in the student's directory.
 
 use std::fs::{self, File};
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use thiserror::Error;
+use tribunal::encoding::read_text;
 
 use super::exercise::Exercise;
 use super::{shop, text};
@@ -38,16 +39,11 @@ pub fn read(path: &Path) -> Result<String, UnreadableFile> {
     if !fs::metadata(path).map_err(other)?.is_file() {
         return Err(UnreadableFile::NotAFile(name()));
     }
-    let mut bytes = Vec::new();
-    File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut bytes)).map_err(other)?;
-    if u64::try_from(bytes.len()).is_ok_and(|length| length > BYTES_MAX) {
-        return Err(UnreadableFile::TooLarge(name()));
-    }
-    if let Some(text) = tribunal::scenario::utf16(&bytes) {
-        return Ok(text);
-    }
-    let text = String::from_utf8(bytes).map_err(|_| UnreadableFile::NotText(name()))?;
-    Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
+    read_text(File::open(path).map_err(other)?, BYTES_MAX).map_err(|error| match error.kind() {
+        io::ErrorKind::FileTooLarge => UnreadableFile::TooLarge(name()),
+        io::ErrorKind::InvalidData => UnreadableFile::NotText(name()),
+        _ => other(error),
+    })
 }
 
 /// Writes an exercise's starter file if the file does not exist. If the shop file already exists, any missing sections are appended

@@ -2,9 +2,9 @@
 //! tools.
 
 use std::fs::File;
-use std::io::Read as _;
 
 use tribunal::config::{ConfigError, ConsumerConfig, Hint, Lookup, Owner, ProducerConfig, Profile};
+use tribunal::encoding::read_text;
 
 use super::error::CommandError;
 use super::options::Options;
@@ -145,13 +145,8 @@ fn invalid(key: &str, value: &str, why: &str) -> CommandError {
 
 /// Reads a Java properties file. Each line is `key=value`, `key: value`, or a comment that starts with `#` or `!`.
 pub(super) fn properties_file(name: &str) -> Result<Vec<(String, String)>, CommandError> {
-    let wrong = |why: &str| CommandError::invalid(format!("cannot read {name}: {why}"));
-    let mut text = String::new();
-    let read = File::open(name).and_then(|file| file.take(FILE_MAX + 1).read_to_string(&mut text));
-    read.map_err(|error| wrong(&error.to_string()))?;
-    if u64::try_from(text.len()).unwrap_or(u64::MAX) > FILE_MAX {
-        return Err(wrong("the file is larger than 1 MiB"));
-    }
+    let text = File::open(name).and_then(|file| read_text(file, FILE_MAX));
+    let text = text.map_err(|error| CommandError::invalid(format!("cannot read {name}: {error}")))?;
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with(['#', '!']));
     let pair = |line: &str| {
         let (key, value) = line.split_once(['=', ':']).unwrap_or((line, ""));

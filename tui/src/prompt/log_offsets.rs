@@ -187,11 +187,15 @@ fn low_watermark(responses: &[Response]) -> String {
     deleted.map_or_else(|| "-".to_owned(), |low| low.to_string())
 }
 
+/// The maximum size of the file for `kafka-delete-records.sh`, in bytes.
+const DELETIONS_BYTES_MAX: u64 = 16 << 20;
+
 /// Reads a JSON file such as `{"partitions": [{"topic": "orders", "partition": 0, "offset": 3}], "version": 1}`. The offset -1
 /// means the end of the log.
 fn read_deletions(file: &Path) -> Result<Vec<DeletionItem>, CommandError> {
     let name = file.display();
-    let text = std::fs::read_to_string(file).map_err(|error| CommandError::invalid(format!("cannot read {name}: {error}")))?;
+    let text = std::fs::File::open(file).and_then(|file| tribunal::encoding::read_text(file, DELETIONS_BYTES_MAX));
+    let text = text.map_err(|error| CommandError::invalid(format!("cannot read {name}: {error}")))?;
     let json: Value =
         serde_json::from_str(&text).map_err(|error| CommandError::invalid(format!("{name} is not valid JSON: {error}")))?;
     let partitions = json.get("partitions").and_then(Value::as_array);

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration as Wait;
 
 use serde_json::{Value, json};
+use tribunal::encoding::read_text;
 use tribunal::event::{Names, counted};
 use tribunal::time::Duration;
 use tribunal_serve::application::{Applications, Compared, Contents, Findings};
@@ -13,6 +14,8 @@ use crate::commands::problem::Problem;
 
 /// The maximum number of mismatched record keys that a failure message lists.
 const NAMED: usize = 3;
+/// The maximum size of an `--expect` file, in bytes.
+const FILE_MAX: u64 = 1 << 30;
 
 /// The expected number of records in a topic, such as `orders=400`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,7 +35,7 @@ pub(super) struct Each {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct LastValues {
     pub(super) topic: String,
-    file: PathBuf,
+    pub(super) file: PathBuf,
 }
 
 /// The expected last values of a topic's keys, loaded from the file.
@@ -115,13 +118,20 @@ impl LastValues {
     /// Reads the expected values. Returns an error if the file cannot be read or a line has no value.
     pub(super) fn open(&self) -> Result<Wanted, Problem> {
         let name = self.file.display();
-        let text =
-            if self.is_standard_input() { std::io::read_to_string(std::io::stdin()) } else { std::fs::read_to_string(&self.file) };
+        let text = if self.is_standard_input() {
+            read_text(std::io::stdin(), FILE_MAX)
+        } else {
+            std::fs::File::open(&self.file).and_then(|file| read_text(file, FILE_MAX))
+        };
         let text = text.map_err(|error| Problem::new(format!("{name}: {error}")))?;
         let mut values = Contents::new();
-        for (number, line) in (1..).zip(text.lines().map(|line| line.trim_end_matches('\r'))).filter(|(_, line)| !line.is_empty()) {
-            // Try a tab as the separator first, because Kafka's console consumer prints tabs and a record key may contain `=`.
-            let pair = line.split_once('\t').or_else(|| line.split_once('='));
+        for (number, line) in
+            (1..).zip(text.lines().map(|line| line.trim_end_matches('\r'))).filter(|(_, line)| !line.trim().is_empty())
+        {
+            // Try a tab as the separator first, because Kafka's console consumer prints tabs and a record key may contain `=`. A
+            // tab at either end of a KEY=VALUE line is only whitespace.
+            let is_tab_separated = line.trim().contains('\t') || !line.contains('=');
+            let pair = line.split_once(if is_tab_separated { '\t' } else { '=' });
             let (key, value) = pair.ok_or_else(|| {
                 let help = "each line must be KEY=VALUE, or a key and a value separated by a tab, as printed by \
                  kafka-console-consumer.sh";
@@ -136,18 +146,36 @@ impl LastValues {
 }
 
 impl Wanted {
+    /// Removes the whitespace around each expected key and value, unless the topic has the key or value with that whitespace.
+    fn without_padding(&self, found: &Contents) -> Contents {
+        let mut values = Contents::new();
+        for (key, value) in &self.values {
+            let trimmed = key.trim_ascii();
+            // Two lines must not collapse into one, because one of their values would then be ignored.
+            let is_exact = found.contains_key(key) || self.values.contains_key(trimmed) || values.contains_key(trimmed);
+            let key = if is_exact { key } else { trimmed };
+            let value = if found.get(key) == Some(value) { value } else { value.trim_ascii() };
+            values.insert(key.to_vec(), value.to_vec());
+        }
+        values
+    }
+
     pub(super) fn judge(&self, applications: &Applications, names: &Names) -> Judged {
         let found = applications.contents(names, &self.topic);
-        let text = |bytes: &[u8]| in_line(&String::from_utf8_lossy(bytes)).into_owned();
+        let values = self.without_padding(&found);
+        let text = |bytes: &[u8]| {
+            let quote = if bytes.is_empty() || bytes.trim_ascii() != bytes { "\"" } else { "" };
+            format!("{quote}{}{quote}", in_line(&String::from_utf8_lossy(bytes)))
+        };
         let mut differences = Vec::new();
-        for (key, value) in &self.values {
+        for (key, value) in &values {
             match found.get(key) {
                 Some(other) if other == value => {}
                 Some(other) => differences.push(format!("{} is {} instead of {}", text(key), text(other), text(value))),
                 None => differences.push(format!("{} is missing", text(key))),
             }
         }
-        let unknown = found.keys().filter(|key| !self.values.contains_key(*key));
+        let unknown = found.keys().filter(|key| !values.contains_key(*key));
         differences.extend(unknown.map(|key| format!("{} is unexpected", text(key))));
         let without_key = applications.without_key(names, &self.topic);
         if without_key > 0 {
@@ -197,6 +225,29 @@ mod tests {
         assert!(Count::read("orders").is_err() && Count::read("=4").is_err() && Count::read("orders=many").is_err());
         assert!(LastValues::read("stock=").is_err() && LastValues::read("stock=-").is_ok_and(|wanted| wanted.is_standard_input()));
         assert!(Each::read("orders=parcels").is_ok() && Each::read("orders=orders").is_err() && Each::read("orders").is_err());
+    }
+
+    fn contents(pairs: &[(&str, &str)]) -> Contents {
+        pairs.iter().map(|(key, value)| ((*key).into(), (*value).into())).collect()
+    }
+
+    #[test]
+    fn an_expected_file_may_have_a_byte_order_mark_blank_lines_and_spaces() {
+        let text = "\u{feff}pans = 3\r\n \r\n\tpots=12\t\r\na=b\t7\r\n padded = 1\r\n";
+        let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let found = contents(&[("pans", "3"), ("pots", "12"), ("a=b", "7"), (" padded ", " 1")]);
+        for bytes in [text.as_bytes(), &utf16] {
+            let file = tempfile::NamedTempFile::new().expect("a temporary file");
+            std::fs::write(&file, bytes).expect("the file is writable");
+            let wanted = LastValues { topic: "stock".to_owned(), file: file.path().to_owned() }.open().expect("the file is valid");
+            assert_eq!(wanted.without_padding(&found), found);
+        }
+    }
+
+    #[test]
+    fn two_expected_keys_that_differ_only_in_spaces_are_both_compared() {
+        let wanted = Wanted { topic: "stock".to_owned(), values: contents(&[("pans", "3"), ("pans ", "4")]) };
+        assert_eq!(wanted.without_padding(&contents(&[("pans", "4")])), wanted.values);
     }
 
     #[test]
