@@ -30,6 +30,7 @@ pub(crate) use reader::client_names::is_reserved;
 pub(crate) use reader::disk_faults::disk_fault_word;
 use reader::read::KINDS;
 
+pub use crate::encoding::utf16;
 pub use changes::settings::current_setting_name;
 pub use code::builder::ScenarioBuilder;
 pub use code::builder_parts::{ConsumerBuilder, FaultBuilder, ProducerBuilder, TopicBuilder};
@@ -53,7 +54,6 @@ pub(crate) use parts::trigger_match::{ActionCounter, RecordCounter};
 pub use reader::answers::ANSWERED_APIS;
 pub use reader::expect::CHECKS;
 pub use reader::pair::ScenarioFile;
-pub use reader::read::utf16;
 pub(crate) use reader::read::{BYTES_MAX, DURATION_MAX};
 pub use reader::security::is_user_name;
 pub use reader::swarm::LeftOut;

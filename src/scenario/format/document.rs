@@ -56,6 +56,12 @@ impl<'a> KeyItem<'a> {
         self.bad(format!("{member}`{}` must be {wanted}, not {}", self.key, self.kind()))
     }
 
+    /// Returns whether the value is a string. Unlike [`Self::text`], this method never builds an error, which would copy the whole
+    /// scenario text.
+    pub(in crate::scenario) fn is_text(&self) -> bool {
+        matches!(self.value, DeValue::String(_))
+    }
+
     pub(in crate::scenario) fn text(&self) -> Read<&'a str> {
         match self.value {
             DeValue::String(text) => Ok(text),

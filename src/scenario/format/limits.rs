@@ -3,6 +3,8 @@
 //! The limits keep a scenario small enough to run on a developer's machine. The limits are documented in
 //! `book/src/scenario-format.md`.
 
+use std::collections::BTreeMap;
+
 use crate::controller::CLUSTER_PARTITIONS_MAX;
 use crate::scenario::error::Read;
 use crate::scenario::format::document::ReadTable;
@@ -46,11 +48,12 @@ pub(in crate::scenario) fn check(root: &ReadTable<'_>, scenario: &Scenario) -> R
         }
     }
     let (mut records, mut bytes) = (0_u64, 0_u64);
+    let topics: BTreeMap<_, _> = scenario.topics.iter().map(|topic| (&topic.name, topic)).collect();
     for producer in &scenario.producers {
         let Some(load) = producer.load else { continue };
         let sent = u128::from(load.until.since(load.from).0) * u128::from(load.rate_ppm) / 1_000_000_000_000;
         let sent = u64::try_from(sent).unwrap_or(u64::MAX);
-        let topic = scenario.topics.iter().find(|topic| topic.name == producer.setup.topic);
+        let topic = topics.get(&producer.setup.topic);
         let copies = topic.map_or(1, |topic| u64::from(topic.replication_factor));
         records = records.saturating_add(sent);
         bytes = bytes.saturating_add(sent.saturating_mul(u64::from(load.value_bytes)).saturating_mul(copies));

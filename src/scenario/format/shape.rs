@@ -141,7 +141,7 @@ impl Shape {
             Self::Shift => item.shift().map(|_| ()),
             Self::Tables(spec) => item.items()?.iter().try_for_each(|each| Self::Table(spec).check(each)),
             Self::Times => item.entries()?.iter().try_for_each(|entry| Self::Time.check(&entry.item)),
-            Self::Side if item.text().is_ok() => Ok(()),
+            Self::Side if item.is_text() => Ok(()),
             Self::Side => item.items()?.iter().try_for_each(|each| Self::Target.check(each)),
             Self::List(of) => item.items()?.iter().try_for_each(|each| of.check(each)),
             Self::Pair(of) => {

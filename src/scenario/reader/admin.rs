@@ -22,6 +22,7 @@ use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::tables::ADMIN;
 use crate::scenario::parts::model::Cluster;
 use crate::scenario::reader::amount;
+use crate::scenario::reader::named::NamedList;
 use crate::scenario::reader::topics::{created, topic_name};
 use crate::time::{Duration, Instant, Timestamp};
 
@@ -107,27 +108,22 @@ pub(in crate::scenario) fn topic_sizes(
     topics: &[NewTopic],
     auto_created: Vec<(String, u32)>,
     commands: &[(Instant, Command)],
-) -> Vec<(String, u32)> {
-    let mut sizes: Vec<(String, u32)> = topics.iter().map(|topic| (topic.name.clone(), topic.partitions)).collect();
+) -> NamedList<u32> {
     let created = commands.iter().filter_map(|(_, command)| match command {
         Command::CreateTopics(request) => Some(&request.topics),
         _ => None,
     });
-    sizes.extend(created.flatten().map(|topic| (topic.name.clone(), topic.partitions)));
-    for (name, partitions) in auto_created {
-        // A topic that the scenario creates explicitly keeps its own partition count instead of the default.
-        if !sizes.iter().any(|(other, _)| *other == name) {
-            sizes.push((name, partitions));
-        }
-    }
+    let explicit = topics.iter().chain(created.flatten()).map(|topic| (topic.name.clone(), topic.partitions));
+    // A topic that the scenario creates explicitly keeps its own partition count instead of the default.
+    let mut sizes: NamedList<u32> = explicit.chain(auto_created).collect();
     let grown = commands.iter().filter_map(|(_, command)| match command {
         Command::Ask(Request::CreatePartitions(request)) => Some(&request.topics),
         _ => None,
     });
     for more in grown.flatten() {
-        let topic = sizes.iter_mut().find(|(name, _)| *name == more.topic);
+        let topic = sizes.get_mut(&more.topic);
         // A topic's partition count never decreases, so the maximum covers every partition that ever exists.
-        topic.into_iter().for_each(|(_, size)| *size = (*size).max(more.count));
+        topic.into_iter().for_each(|size| *size = (*size).max(more.count));
     }
     sizes
 }

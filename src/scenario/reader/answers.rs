@@ -210,7 +210,7 @@ pub(in crate::scenario) fn answer(item: &KeyItem<'_>, scope: &NamesInScope) -> R
         if let Some(client) = spec.clients.first().cloned() {
             match scope.clients_of_table(&client) {
                 Some(clients) => spec.clients = clients.iter().map(|client| scope.name_of(*client)).collect(),
-                None if scope.clients.all.iter().any(|(name, _)| *name == client) => {}
+                None if scope.clients.by_name.contains(&client) => {}
                 None => return Err(item.bad(format!("unknown client `{client}`")).help(scope.known_processes(&client))),
             }
         }

@@ -13,6 +13,7 @@ use crate::scenario::error::Read;
 use crate::scenario::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::parts::model::Scenario;
+use crate::scenario::reader::named::NamedList;
 
 /// Returns whether `name` is reserved and cannot be used for a client.
 pub(crate) fn is_reserved(name: &str) -> bool {
@@ -44,13 +45,15 @@ const RESERVED: [&str; 12] = [
 pub(in crate::scenario) struct ClientNames {
     /// All clients, sorted by number.
     pub all: Vec<(String, ProcessId)>,
+    /// The process of each client name.
+    pub by_name: NamedList<ProcessId>,
     pub producers: Vec<ProcessId>,
     pub consumers: Vec<ProcessId>,
     pub services: Vec<ProcessId>,
     /// Maps the ID of each table that sets `count` to the clients that the table defines.
-    pub tables: Vec<(String, Vec<ProcessId>)>,
+    pub tables: NamedList<Vec<ProcessId>>,
     /// The consumers of each group.
-    pub groups: Vec<(String, Vec<ProcessId>)>,
+    pub groups: NamedList<Vec<ProcessId>>,
     /// Whether some clients are placeholders for external applications (see `live::outside`). Each placeholder is a consumer that
     /// reads no records.
     has_applications: bool,
@@ -90,7 +93,7 @@ impl ClientNames {
             }
         }
         let process = next(root)?;
-        clients.all.push((ADMIN_ID.to_owned(), process));
+        clients.add(ADMIN_ID, process);
         for table in root.tables("services", &SERVICE)? {
             let item = table.need("id");
             let id = client_id(&item)?;
@@ -122,7 +125,7 @@ impl ClientNames {
             clients.has_applications |= group.is_none() && setup.assign.is_empty();
             clients.add_consumer(&setup.name, setup.process, consumer.crew.as_deref(), group);
         }
-        clients.all.push((scenario.admin.name.clone(), scenario.admin.process));
+        clients.add(&scenario.admin.name, scenario.admin.process);
         for service in &scenario.services {
             clients.add_service(&service.setup.name, service.setup.process);
         }
@@ -135,20 +138,25 @@ impl ClientNames {
         self.has_applications || (self.producers.is_empty() && self.consumers.is_empty())
     }
 
-    fn add_producer(&mut self, name: &str, process: ProcessId) {
+    fn add(&mut self, name: &str, process: ProcessId) {
         self.all.push((name.to_owned(), process));
+        self.by_name.add(name.to_owned(), process);
+    }
+
+    fn add_producer(&mut self, name: &str, process: ProcessId) {
+        self.add(name, process);
         self.producers.push(process);
     }
 
     fn add_service(&mut self, name: &str, process: ProcessId) {
-        self.all.push((name.to_owned(), process));
+        self.add(name, process);
         self.services.push(process);
         // A service may use consumer groups that the scenario does not list.
         self.has_applications = true;
     }
 
     fn add_consumer(&mut self, name: &str, process: ProcessId, crew: Option<&str>, group: Option<&str>) {
-        self.all.push((name.to_owned(), process));
+        self.add(name, process);
         self.consumers.push(process);
         if let Some(crew) = crew.filter(|crew| *crew != name) {
             put(&mut self.tables, crew, process);
@@ -167,6 +175,7 @@ pub(in crate::scenario) fn number_of(table: &ReadTable<'_>) -> Read<Option<Proce
 /// Returns the explicit numbers in all client tables, in ascending order.
 fn numbered<'a>(root: &ReadTable<'a>) -> Read<Vec<(u16, KeyItem<'a>)>> {
     let mut all: Vec<(u16, KeyItem<'a>)> = Vec::new();
+    let mut taken = BTreeSet::new();
     for (list, spec) in [("producers", &PRODUCER), ("consumers", &CONSUMER)] {
         for table in root.tables(list, spec)? {
             let Some(item) = table.get("number") else { continue };
@@ -174,7 +183,7 @@ fn numbered<'a>(root: &ReadTable<'a>) -> Read<Vec<(u16, KeyItem<'a>)>> {
             if list == "consumers" && table.has("count") {
                 return Err(item.bad("`number` cannot be combined with `count`"));
             }
-            if all.iter().any(|(other, _)| *other == number) {
+            if !taken.insert(number) {
                 return Err(item.bad(format!("duplicate client number {number}")));
             }
             all.push((number, item));
@@ -184,10 +193,10 @@ fn numbered<'a>(root: &ReadTable<'a>) -> Read<Vec<(u16, KeyItem<'a>)>> {
     Ok(all)
 }
 
-fn put(lists: &mut Vec<(String, Vec<ProcessId>)>, name: &str, process: ProcessId) {
-    match lists.iter_mut().find(|(other, _)| other == name) {
-        Some((_, list)) => list.push(process),
-        None => lists.push((name.to_owned(), vec![process])),
+fn put(lists: &mut NamedList<Vec<ProcessId>>, name: &str, process: ProcessId) {
+    match lists.get_mut(name) {
+        Some(list) => list.push(process),
+        None => lists.add(name.to_owned(), vec![process]),
     }
 }
 

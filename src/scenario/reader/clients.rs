@@ -276,7 +276,7 @@ fn load(item: Option<&KeyItem<'_>>, settings: &[Given<'_>], scope: &NamesInScope
 /// Parses the difference between a record's CreateTime and its send time, given as one value or as a range. Returns the bounds in
 /// microseconds.
 fn shifts(item: &KeyItem<'_>) -> Read<(i64, i64)> {
-    if item.text().is_ok() {
+    if item.is_text() {
         return item.shift().map(|shift| (shift, shift));
     }
     let bounds = item.items()?.iter().map(KeyItem::shift).collect::<Read<Vec<_>>>()?;

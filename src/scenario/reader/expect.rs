@@ -1,6 +1,8 @@
 //! Parses the expected results. `[expect]` applies to the unmodified scenario, and each `[[rules]]` entry defines an alternative with
 //! different settings.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use crate::check::CLAIMS;
 use crate::scenario::changes::settings::Given;
 use crate::scenario::error::Read;
@@ -70,9 +72,10 @@ pub(in crate::scenario) struct RuleTable<'a> {
 /// Parses `[[rules]]`. The caller checks that each entry's settings can be applied.
 pub(in crate::scenario) fn rules<'a>(root: &ReadTable<'a>) -> Read<Vec<RuleTable<'a>>> {
     let mut rules: Vec<RuleTable<'a>> = Vec::new();
+    let (mut taken, mut names_by_settings) = (BTreeSet::new(), BTreeMap::new());
     for table in root.tables("rules", &RULE)? {
         let name = table.need("name");
-        if rules.iter().any(|rule| rule.block.name == name.written()) {
+        if !taken.insert(name.written()) {
             return Err(name.bad(format!("duplicate alternative name \"{}\"", name.written())));
         }
         let item = table.need("set");
@@ -83,8 +86,8 @@ pub(in crate::scenario) fn rules<'a>(root: &ReadTable<'a>) -> Read<Vec<RuleTable
         let pairs: Vec<_> = set.iter().map(Given::pair).collect();
         // The expected result of a run is looked up by the run's settings, so two `[[rules]]` entries must not have the same
         // settings.
-        if let Some(other) = rules.iter().find(|rule| sorted(&rule.block.set) == sorted(&pairs)) {
-            return Err(item.bad(format!("the alternative \"{}\" already has the same settings", other.block.name)));
+        if let Some(other) = names_by_settings.insert(sorted(&pairs).into_iter().cloned().collect::<Vec<_>>(), name.written()) {
+            return Err(item.bad(format!("the alternative \"{other}\" already has the same settings")));
         }
         let block = RuleBlock { name: name.written().to_owned(), set: pairs, expect: names(&table)? };
         table.close();

@@ -17,6 +17,7 @@ pub(super) mod guide;
 pub(super) mod links;
 pub(super) mod measure;
 pub(super) mod messages;
+mod named;
 pub(super) mod pair;
 pub(super) mod pins;
 pub(super) mod places;

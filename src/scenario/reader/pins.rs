@@ -4,6 +4,8 @@
 //! to 0. `SUBJECT` is a message name for choices about messages, and a number for all other choices. `OUTCOME` is a word, a time or
 //! a number, depending on `KIND`.
 
+use std::collections::BTreeSet;
+
 use crate::choice::{ChoiceKind, Pin, Subject};
 use crate::config::nearest;
 use crate::ids::{BrokerId, ProcessId};
@@ -53,10 +55,11 @@ impl Scenario {
 
 pub(in crate::scenario) fn choices(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<Vec<Pin>> {
     let mut pins: Vec<Pin> = Vec::new();
+    let mut pinned = BTreeSet::new();
     for table in root.tables("choices", &CHOICE)? {
         let item = table.need("pin");
         let pin = pin(&item, scope)?;
-        if pins.iter().any(|other| (other.kind, other.subject, other.nth) == (pin.kind, pin.subject, pin.nth)) {
+        if !pinned.insert((pin.kind, pin.subject, pin.nth)) {
             return Err(item.bad("this choice is pinned twice"));
         }
         pins.push(pin);

@@ -2,12 +2,13 @@
 //! the run.
 
 use std::fs;
-use std::io::Read as _;
+use std::io::ErrorKind;
 use std::path::Path;
 
 use crate::choice::Luck;
 use crate::client::admin::AdminSetup;
 use crate::config::{Profile, Value};
+use crate::encoding::read_text;
 use crate::scenario::changes::settings::{Given, Settings};
 use crate::scenario::error::{Read, ScenarioError, SourceText};
 use crate::scenario::format::canonical::normalized;
@@ -83,42 +84,15 @@ impl ScenarioFile {
             return Err(wrong("expected a TOML file, but this path is a directory").help("specify a file in the directory"));
         }
         let file = fs::File::open(path).map_err(|error| match error.kind() {
-            std::io::ErrorKind::NotFound => wrong("no such file"),
+            ErrorKind::NotFound => wrong("no such file"),
             _ => unreadable(&error),
         })?;
-        let mut bytes = Vec::new();
-        // Reading one byte past the limit detects an oversized file. The rest of the file is not read, because the path may refer
-        // to a device that produces data forever.
-        file.take(BYTES_MAX + 1).read_to_end(&mut bytes).map_err(|error| unreadable(&error))?;
-        if u64::try_from(bytes.len()).unwrap_or(u64::MAX) > BYTES_MAX {
-            return Err(wrong(&too_large()));
-        }
-        if let Some(text) = utf16(&bytes) {
-            return Ok(Self { name, text });
-        }
-        match String::from_utf8(bytes) {
-            Ok(text) => Ok(Self { name, text }),
-            Err(error) => {
-                let at = error.utf8_error().valid_up_to();
-                Err(wrong(&format!("the file is not UTF-8 text: byte {at} is invalid")))
-            }
-        }
+        let text = read_text(file, BYTES_MAX).map_err(|error| match error.kind() {
+            ErrorKind::FileTooLarge | ErrorKind::InvalidData => wrong(&error.to_string()),
+            _ => unreadable(&error),
+        })?;
+        Ok(Self { name, text })
     }
-}
-
-/// Decodes a file that starts with a UTF-16 byte order mark, as saved by some Windows editors. Returns `None` for any other file.
-#[must_use]
-pub fn utf16(bytes: &[u8]) -> Option<String> {
-    let unit: fn([u8; 2]) -> u16 = match bytes.get(..2)? {
-        [0xFF, 0xFE] => u16::from_le_bytes,
-        [0xFE, 0xFF] => u16::from_be_bytes,
-        _ => return None,
-    };
-    if !bytes.len().is_multiple_of(2) {
-        return None;
-    }
-    let units: Vec<u16> = bytes.as_chunks::<2>().0.iter().skip(1).map(|pair| unit(*pair)).collect();
-    String::from_utf16(&units).ok()
 }
 
 fn too_large() -> String {
@@ -155,7 +129,8 @@ fn read_parts(text: &str, file: &str, settings: &[(String, String)], tries_all: 
     let written: Vec<String> = settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
     let given: Vec<Given<'_>> = settings.iter().zip(&written).map(|((key, value), text)| from_command(key, value, text)).collect();
     let rules = rules(&root)?;
-    let mut scenario = assemble(&root, &Settings::new(&given, &root)?, &rules)?;
+    let mut scenario = assemble(&root, &Settings::new(&given, &root)?)?;
+    scenario.rules = rules.iter().map(|rule| rule.block.clone()).collect();
     let (vary, values) = vary(&root)?;
     if tries_all {
         limits::check(&root, &scenario)?;
@@ -175,13 +150,13 @@ fn read_parts(text: &str, file: &str, settings: &[(String, String)], tries_all: 
 fn try_all<'a>(root: &ReadTable<'a>, rules: &[RuleTable<'a>], values: &[Given<'a>]) -> Read<()> {
     // A `[[rules]]` entry applies only to a run with matching settings, but errors in the entry should be reported for every run.
     for rule in rules {
-        assemble(root, &Settings::new(&rule.set, root)?, rules)?;
+        assemble(root, &Settings::new(&rule.set, root)?)?;
     }
     for settings in settings_to_try(root)? {
-        assemble(root, &Settings::new(&settings, root)?, rules)?;
+        assemble(root, &Settings::new(&settings, root)?)?;
     }
     for value in values {
-        assemble(root, &Settings::new(std::slice::from_ref(value), root)?, rules)?;
+        assemble(root, &Settings::new(std::slice::from_ref(value), root)?)?;
     }
     Ok(())
 }
@@ -206,7 +181,7 @@ fn has_applications(root: &ReadTable<'_>) -> bool {
 }
 
 /// Parses the parts of a scenario in dependency order.
-fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_>]) -> Read<Scenario> {
+fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>) -> Read<Scenario> {
     let profile = root.or("profile", Profile::Fast, |item| Profile::parse(item.text()?).map_err(|why| item.bad(why)))?;
     let duration = duration(root)?;
     let end = Instant::ZERO.plus(duration);
@@ -230,7 +205,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_
         ),
         clients,
         has_applications: has_applications(root),
-        users,
+        users: users.into_iter().map(|user| (user.name.clone(), user)).collect(),
         end,
     };
     // Parse the regions after the processes, because regions list processes. The racks are derived from the regions afterward.
@@ -282,7 +257,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_
         pins: choices(root, &scope)?,
         vary: Vec::new(),
         expect,
-        rules: rules.iter().map(|rule| rule.block.clone()).collect(),
+        rules: Vec::new(),
         guide: Vec::new(),
         no_effect,
         notes: scope.ambiguous_names(),

@@ -10,6 +10,7 @@ use crate::scenario::parts::model::Scenario;
 use crate::scenario::parts::security_model::UserSpec;
 use crate::scenario::reader::admin::topic_sizes;
 use crate::scenario::reader::client_names::ClientNames;
+use crate::scenario::reader::named::NamedList;
 use crate::scenario::reader::topics::auto_created_partitions;
 use crate::time::{Duration, Instant};
 
@@ -24,11 +25,11 @@ pub(in crate::scenario) struct NamesInScope {
     /// The clients, sorted by number.
     pub clients: ClientNames,
     /// The topics from `[[topics]]` and `[[admin]]`, each with its maximum number of partitions.
-    pub topics: Vec<(String, u32)>,
+    pub topics: NamedList<u32>,
     /// Whether external clients can connect, in which case the scenario does not list all consumer groups. The flag is set for
     /// sessions with external clients and for scenarios written for such sessions.
     pub has_applications: bool,
-    pub users: Vec<UserSpec>,
+    pub users: NamedList<UserSpec>,
     /// The time at which the run ends.
     pub end: Instant,
 }
@@ -60,7 +61,7 @@ impl NamesInScope {
             ),
             clients,
             has_applications: !scenario.services.is_empty() || (scenario.producers.is_empty() && scenario.consumers.is_empty()),
-            users: scenario.security.users.clone(),
+            users: scenario.security.users.iter().map(|user| (user.name.clone(), user.clone())).collect(),
             end: Instant::ZERO.plus(scenario.duration),
         }
     }
@@ -77,12 +78,13 @@ impl NamesInScope {
 
     pub(in crate::scenario) fn process_named(&self, name: &str) -> Option<ProcessId> {
         // A client cannot have the name of a server (see `client_id`).
-        let client = self.clients.all.iter().find(|(client, _)| client == name).map(|(_, process)| *process);
+        let client = self.clients.by_name.get(name).copied();
         client.or_else(|| self.servers().find(|server| server.to_string() == name))
     }
 
     pub(in crate::scenario) fn name_of(&self, process: ProcessId) -> String {
-        let client = self.clients.all.iter().find(|(_, client)| *client == process);
+        let client = self.clients.all.binary_search_by_key(&process, |(_, client)| *client).ok();
+        let client = client.and_then(|position| self.clients.all.get(position));
         client.map_or_else(|| process.to_string(), |(name, _)| name.clone())
     }
 
@@ -93,7 +95,7 @@ impl NamesInScope {
 
     /// Returns the consumers in a group, or `None` if the group does not exist.
     pub(in crate::scenario) fn members(&self, group: &str) -> Option<&[ProcessId]> {
-        self.clients.groups.iter().find(|(name, _)| name == group).map(|(_, members)| members.as_slice())
+        self.clients.groups.get(group).map(Vec::as_slice)
     }
 
     /// Validates a group name that appears in `item`.
@@ -102,7 +104,7 @@ impl NamesInScope {
             return Ok(name.to_owned());
         }
         let wrong = item.bad(format!("unknown consumer group `{name}`"));
-        let names = self.clients.groups.iter().map(|(name, _)| name.as_str());
+        let names = self.clients.groups.names();
         Err(match nearest(name, names.clone()) {
             Some(near) => wrong.help(format!("did you mean `{near}`?")),
             None if self.clients.groups.is_empty() => wrong.help("none of the scenario's consumers has a `group`"),
@@ -112,7 +114,7 @@ impl NamesInScope {
 
     /// Returns the clients of the table with the given ID, if that table uses `count` to define several clients.
     pub(in crate::scenario) fn clients_of_table(&self, id: &str) -> Option<&[ProcessId]> {
-        self.clients.tables.iter().find(|(name, _)| name == id).map(|(_, clients)| clients.as_slice())
+        self.clients.tables.get(id).map(Vec::as_slice)
     }
 
     /// Returns a suggestion for an unknown process name.
@@ -142,14 +144,14 @@ impl NamesInScope {
 
     /// Validates a topic name that appears in `item`.
     pub(in crate::scenario) fn topic_in(&self, item: &KeyItem<'_>, text: &str) -> Read<String> {
-        let is_there = self.topics.iter().any(|(name, _)| name == text);
+        let is_there = self.topics.contains(text);
         if is_there { Ok(text.to_owned()) } else { Err(self.no_topic(item, text)) }
     }
 
     /// Parses a topic (`orders`) or a partition (`orders-0`). If a topic named `orders-0` exists, the text refers to that topic.
     pub(in crate::scenario) fn topic_or_partition(&self, item: &KeyItem<'_>) -> Read<(String, Option<PartitionIndex>)> {
         let text = item.text()?;
-        if self.topics.iter().any(|(name, _)| name == text) {
+        if self.topics.contains(text) {
             return Ok((text.to_owned(), None));
         }
         self.partition_in(item, text).map(|(topic, partition)| (topic, Some(partition)))
@@ -157,17 +159,17 @@ impl NamesInScope {
 
     /// Returns a warning for each topic whose name is also the name of a partition.
     pub(in crate::scenario) fn ambiguous_names(&self) -> Vec<String> {
-        let note = |(name, _): &(String, u32)| {
+        let note = |name: &str| {
             let (topic, number) = name.rsplit_once('-')?;
             let number: u32 = number.parse().ok()?;
-            let (topic, _) = self.topics.iter().find(|(other, count)| other == topic && number < *count)?;
+            self.topics.get(topic).filter(|count| number < **count)?;
             Some(format!(
                 "`{name}` is both a topic name and partition {number} of `{topic}`: in a producer, the name refers to the \
                  topic, and everywhere else it refers to the partition (the partitions of topic `{name}` are `{name}-0` and \
                  so on)"
             ))
         };
-        self.topics.iter().filter_map(note).collect()
+        self.topics.names().filter_map(note).collect()
     }
 
     /// Parses a partition such as `orders-0`.
@@ -180,14 +182,14 @@ impl NamesInScope {
         // Topic names may contain `-`, so the partition number follows the last `-`.
         let parts = text.rsplit_once('-').and_then(|(topic, number)| Some((topic, number.parse::<u32>().ok()?)));
         let Some((topic, partition)) = parts else {
-            if self.topics.iter().any(|(name, _)| name == text) {
+            if self.topics.contains(text) {
                 return Err(item
                     .bad(format!("`{text}` is a topic, not a partition"))
                     .help(format!("add a partition number, as in `{text}-0`")));
             }
             return Err(self.no_topic(item, text));
         };
-        let Some((_, count)) = self.topics.iter().find(|(name, _)| name == topic) else {
+        let Some(count) = self.topics.get(topic) else {
             return Err(self.no_topic(item, topic));
         };
         if partition >= *count {
@@ -201,7 +203,7 @@ impl NamesInScope {
 
     fn no_topic(&self, item: &KeyItem<'_>, topic: &str) -> crate::scenario::ScenarioError {
         let wrong = item.bad(format!("unknown topic `{topic}`"));
-        let names = self.topics.iter().map(|(name, _)| name.as_str());
+        let names = self.topics.names();
         match nearest(topic, names.clone()) {
             Some(name) => wrong.help(format!("did you mean `{name}`?")),
             None if self.topics.is_empty() => wrong.help("neither [[topics]] nor [[admin]] creates a topic"),
@@ -251,11 +253,11 @@ fn auto_created_topics(scenario: &Scenario) -> Vec<(String, u32)> {
 /// Adds the internal topics. The offsets topic is added if there are consumer groups, and the transaction state topic is added if
 /// there are transactions.
 pub(in crate::scenario) fn all_topics(
-    made: Vec<(String, u32)>,
+    made: NamedList<u32>,
     clients: &ClientNames,
     config: &BrokerConfig,
     has_transactions: bool,
-) -> Vec<(String, u32)> {
+) -> NamedList<u32> {
     let mut all = made;
     // Kafka creates the internal topics when a client first looks up its coordinator, even if `auto.create.topics.enable` is
     // disabled.
@@ -263,8 +265,8 @@ pub(in crate::scenario) fn all_topics(
         (OFFSETS_TOPIC, config.offsets_topic_partitions, !clients.groups.is_empty()),
         (TRANSACTIONS_TOPIC, config.transactions_topic_partitions, has_transactions),
     ] {
-        if is_used && !all.iter().any(|(name, _)| name == topic) {
-            all.push((topic.to_owned(), partitions));
+        if is_used {
+            all.add(topic.to_owned(), partitions);
         }
     }
     all

@@ -1,5 +1,7 @@
 //! Parses `[[users]]`, `[[certificates]]`, the `user` key of clients, and the faults and admin commands that concern security.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use crate::config::{BrokerConfig, Owner, nearest};
 use crate::ids::ProcessId;
 use crate::protocol::{
@@ -25,10 +27,11 @@ const VALIDITY_MAX: i64 = 100 * Validity::USUAL_US;
 /// Parses `[[users]]`, and configures the servers to authorize requests.
 pub(in crate::scenario) fn users(root: &ReadTable<'_>, settings: &Settings<'_>, config: &mut BrokerConfig) -> Read<Vec<UserSpec>> {
     let mut users: Vec<UserSpec> = Vec::new();
+    let mut names = BTreeSet::new();
     for table in root.tables("users", &USER)? {
         let item = table.need("name");
         let name = user_name(&item, item.text()?)?;
-        if users.iter().any(|user| user.name == name) {
+        if !names.insert(name) {
             return Err(item.bad(format!("duplicate user name `{name}`")));
         }
         let given = settings.of_security("user", name);
@@ -46,7 +49,7 @@ pub(in crate::scenario) fn users(root: &ReadTable<'_>, settings: &Settings<'_>, 
         }
         if user.is_super {
             let separator = if config.super_users.is_empty() { "" } else { ";" };
-            config.super_users = format!("{}{separator}{}", config.super_users, principal_of(name));
+            config.super_users += &format!("{separator}{}", principal_of(name));
         }
         users.push(user);
     }
@@ -81,7 +84,7 @@ fn user_name<'n>(item: &KeyItem<'_>, name: &'n str) -> Read<&'n str> {
 }
 
 fn rights(item: &KeyItem<'_>, user: &str, allows: bool) -> Read<Vec<Acl>> {
-    let items = if item.text().is_ok() { vec![item.clone()] } else { item.items()? };
+    let items = if item.is_text() { vec![item.clone()] } else { item.items()? };
     let mut acls = Vec::new();
     for item in &items {
         for text in item.text()?.split(';').filter(|text| !text.trim().is_empty()) {
@@ -145,15 +148,13 @@ fn advice<'w>(word: &str, known: impl Iterator<Item = &'w str> + Clone) -> Strin
 
 impl NamesInScope {
     fn user_names(&self) -> impl Iterator<Item = &str> + Clone {
-        self.users.iter().filter(|user| user.can_log_in()).map(|user| user.name.as_str())
+        self.users.values().filter(|user| user.can_log_in()).map(|user| user.name.as_str())
     }
 
     fn user(&self, item: &KeyItem<'_>) -> Read<String> {
         let name = item.text()?;
-        self.user_names()
-            .find(|known| *known == name)
-            .map(str::to_owned)
-            .ok_or_else(|| unknown(item, "user", name, self.user_names()))
+        let user = self.users.get(name).filter(|user| user.can_log_in());
+        user.map(|user| user.name.clone()).ok_or_else(|| unknown(item, "user", name, self.user_names()))
     }
 
     fn holders(&self, item: &KeyItem<'_>) -> Read<Vec<Holder>> {
@@ -198,13 +199,17 @@ pub(in crate::scenario) fn security(root: &ReadTable<'_>, scope: &NamesInScope, 
         if validity.from_us >= validity.until_us {
             return Err(table.bad("a certificate's `until` must be later than its `from`"));
         }
-        // A later table overrides an earlier one, so a file can configure all brokers and then make an exception for one broker.
-        for holder in scope.holders(&of)? {
-            certificates.retain(|(other, _)| *other != holder);
-            certificates.push((holder, validity));
-        }
+        certificates.extend(scope.holders(&of)?.into_iter().map(|holder| (holder, validity)));
     }
-    Ok(Security { users: scope.users.clone(), clients: users_of_clients(root, scope, settings)?, certificates })
+    // A later table overrides an earlier one, so a file can configure all brokers and then make an exception for one broker.
+    let last: BTreeMap<Holder, usize> =
+        certificates.iter().enumerate().map(|(index, (holder, _))| (holder.clone(), index)).collect();
+    let certificates = certificates.into_iter().enumerate().filter(|(index, (holder, _))| last.get(holder) == Some(index));
+    Ok(Security {
+        users: scope.users.values().cloned().collect(),
+        clients: users_of_clients(root, scope, settings)?,
+        certificates: certificates.map(|(_, certificate)| certificate).collect(),
+    })
 }
 
 fn users_of_clients(root: &ReadTable<'_>, scope: &NamesInScope, settings: &Settings<'_>) -> Read<Vec<(ProcessId, String)>> {
@@ -250,7 +255,7 @@ pub(in crate::scenario) fn fault(item: &KeyItem<'_>, scope: &NamesInScope) -> Re
             let acls = right(item, words, user_name(item, user)?, true)?;
             // The ACL must exist. Otherwise, the fault would delete nothing, and restoring the ACL when the fault ends would grant
             // a new permission.
-            let is_given = |acl: &Acl| scope.users.iter().any(|user| user.acls.contains(acl));
+            let is_given = |acl: &Acl| scope.users.get(user).is_some_and(|user| user.acls.contains(acl));
             if let Some(missing) = acls.iter().find(|acl| !is_given(acl)) {
                 let help = "write the permission exactly as it appears in `acls`, or use [[admin]] to delete any ACL or to create a deny \
                  ACL";

@@ -82,7 +82,7 @@ pub(in crate::scenario) fn target(scope: &NamesInScope, item: &KeyItem<'_>, want
 }
 
 pub(in crate::scenario) fn side(scope: &NamesInScope, item: &KeyItem<'_>, wanted: AllowedTargets) -> Read<Vec<Target>> {
-    let items = if item.text().is_ok() { vec![item.clone()] } else { item.items()? };
+    let items = if item.is_text() { vec![item.clone()] } else { item.items()? };
     if items.is_empty() {
         return Err(item.bad(format!("`{}` contains an empty list of targets", item.key)));
     }
@@ -99,7 +99,7 @@ pub(in crate::scenario) fn side(scope: &NamesInScope, item: &KeyItem<'_>, wanted
 
 /// Formats the targets for a fault's description.
 pub(in crate::scenario) fn side_text(item: &KeyItem<'_>) -> Read<String> {
-    if item.text().is_ok() {
+    if item.is_text() {
         return Ok(item.written().to_owned());
     }
     let names: Vec<_> = item.items()?.iter().map(KeyItem::written).collect();

@@ -1,5 +1,7 @@
 //! Parses `[network]`, `[disk]` and `[[clocks]]`, which configure network latency, disk latency and clock skew.
 
+use std::collections::BTreeSet;
+
 use crate::choice::Odds;
 use crate::scenario::error::Read;
 use crate::scenario::format::document::ReadTable;
@@ -106,10 +108,11 @@ pub(in crate::scenario) fn pair(item: &crate::scenario::format::document::KeyIte
 
 pub(in crate::scenario) fn clocks(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<Vec<ClockSpec>> {
     let mut clocks: Vec<ClockSpec> = Vec::new();
+    let mut processes = BTreeSet::new();
     for table in root.tables("clocks", &CLOCK)? {
         let item = table.need("process");
         let process = scope.process(&item)?;
-        if clocks.iter().any(|clock| clock.process == process) {
+        if !processes.insert(process) {
             return Err(item.bad(format!("the clock of `{}` is set twice", item.written())));
         }
         let offset_us = table.or("offset", 0, crate::scenario::format::document::KeyItem::shift)?;

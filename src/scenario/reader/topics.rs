@@ -1,5 +1,7 @@
 //! Parses `[[topics]]` and the topics that `[[admin]]` creates.
 
+use std::collections::BTreeSet;
+
 use crate::config::{BrokerConfig, Owner, Profile, TopicConfig};
 use crate::event::OFFSETS_TOPIC;
 use crate::ids::{BrokerId, BrokerSet};
@@ -26,10 +28,11 @@ pub(in crate::scenario) fn topics(
     no_effect: &mut Vec<String>,
 ) -> Read<Vec<NewTopic>> {
     let mut topics: Vec<NewTopic> = Vec::new();
+    let mut names = BTreeSet::new();
     for table in root.tables("topics", &TOPIC)? {
         let item = table.need("name");
         let name = topic_name(&item, item.text()?)?;
-        if topics.iter().any(|topic| topic.name == name) {
+        if !names.insert(name.clone()) {
             return Err(item.bad(format!("duplicate topic name `{name}`")));
         }
         topics.push(topic(&table, name, cluster, settings, no_effect)?);
@@ -161,6 +164,7 @@ pub(in crate::scenario) fn auto_created(root: &ReadTable<'_>, listed: &[NewTopic
     if !cluster.config.auto_create_topics {
         return Ok(Vec::new());
     }
+    let listed = &listed.iter().map(|topic| topic.name.as_str()).collect();
     let mut all = Vec::new();
     for table in root.tables("producers", &PRODUCER)? {
         all.push(named(&table.need("topic"), listed)?);
@@ -184,9 +188,9 @@ pub(in crate::scenario) fn auto_created_partitions(topic: &str, config: &BrokerC
 }
 
 /// Returns the topic name in a value such as `orders` or `orders-0`.
-fn named(item: &KeyItem<'_>, listed: &[NewTopic]) -> Read<String> {
+fn named(item: &KeyItem<'_>, listed: &BTreeSet<&str>) -> Read<String> {
     let text = item.text()?;
-    let is_listed = listed.iter().any(|topic| topic.name == text);
+    let is_listed = listed.contains(text);
     let partition = text.rsplit_once('-').filter(|(_, number)| number.parse::<u32>().is_ok());
     let topic = partition.filter(|_| !is_listed).map_or(text, |(topic, _)| topic);
     topic_name(item, topic)
