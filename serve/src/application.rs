@@ -80,6 +80,7 @@ impl Gate for Watched {
         seen.applications.observe(event, self.host.last_sender());
         seen.refusals.observe(event);
         seen.is_cut_short |= !self.host.is_recording();
+        seen.applications.set_cut_short(!self.host.is_recording());
     }
 
     fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {

@@ -14,15 +14,19 @@
 //! * `definitions` holds Kafka's types, defaults and valid values for configuration keys.
 //! * `sessions` implements incremental fetch sessions (KIP-227), which the simulated brokers do not support.
 //! * `recording` records a session's trace, and [`application`] tracks what happened to the clients' records.
+//! * [`answers`] and [`compat`] keep programs working that were written for an earlier release.
 //!
 //! Invariant: a single thread does all the work. The cluster's state machines know nothing about sockets, and the translation layer
 //! never makes a decision that belongs to a state machine.
 
+#[deprecated(note = "inject a `response` fault with `Served::inject` or `Live::fault`")]
+pub mod answers;
 mod apis;
 pub mod application;
 mod call;
 mod caller;
 mod cluster;
+pub mod compat;
 mod connection;
 mod definitions;
 mod endpoints;

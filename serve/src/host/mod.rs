@@ -11,6 +11,7 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the host is the only component that reads the real clock")]
 
+mod harm;
 mod login;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -98,6 +99,7 @@ pub struct Host {
     refusals: BTreeSet<String>,
     next_idle_check: Instant,
     other: Option<OtherCluster>,
+    harms: harm::Harms,
 }
 
 impl Host {
@@ -139,6 +141,7 @@ impl Host {
             refusals: BTreeSet::new(),
             next_idle_check: now,
             other: None,
+            harms: harm::Harms::default(),
         })
     }
 
@@ -263,7 +266,7 @@ impl Host {
                     }
                     let Some(connection) = self.connections.get_mut(&token) else { continue };
                     let Some(pending) = &mut connection.pending else { continue };
-                    if let Some(sends) = pending.sends.take() {
+                    if let Some(sends) = pending.sends.take_if(|_| !self.harms.drops(token)) {
                         sends.answered(&response, connection.client, world);
                     }
                     pending.responses.push(response);
@@ -286,7 +289,8 @@ impl Host {
     /// Continues a client request after all of its broker responses have arrived.
     fn finish(&mut self, token: usize, world: &mut World) -> Result<(), End> {
         let Some(connection) = self.connections.get_mut(&token) else { return Ok(()) };
-        let Some(Pending { address, responses, finish, .. }) = connection.pending.take() else { return Ok(()) };
+        let Some(Pending { address, responses, finish, sends, .. }) = connection.pending.take() else { return Ok(()) };
+        sends.into_iter().for_each(|dropped| dropped.lost(connection.client, world));
         let Some(cluster) = BrokerCluster::seen_by(
             connection.broker,
             world,
@@ -297,7 +301,7 @@ impl Host {
         };
         let plan = finish(responses, &cluster);
         connection.login_failure = None;
-        self.follow(token, plan, address, world)
+        self.follow_harmed(token, plan, address, world)
     }
 
     /// Processes the requests that have arrived on a connection.
@@ -370,6 +374,7 @@ impl Host {
         }
         let call = ClientCall { at, client: &client, cluster, fetch_max, vault: &self.security.vault, sessions: &port.sessions };
         let plan = apis::begin(key, &mut input, &call).map_err(|_| End::Refused)?;
+        self.harms.decide(token, key, &call, &plan);
         if let Some(connection) = self.connections.get_mut(&token)
             && let Some(number) = connection.number
             && world.harms_answers()
@@ -386,7 +391,7 @@ impl Host {
             }
             plan => plan,
         };
-        self.follow(token, plan, address, world)
+        self.follow_harmed(token, plan, address, world)
     }
 
     fn follow(&mut self, token: usize, plan: CallPlan, address: Address, world: &mut World) -> Result<(), End> {
@@ -550,6 +555,7 @@ impl Gate for Host {
         self.limit = until;
         self.deliver(world);
         self.resume_parked(world);
+        self.send_delayed(world);
         self.follow_brokers(world);
         if let Err(why) = self.security.follow(world, &mut self.ports.iter().map(|port| port.broker)) {
             self.caller.note(why);

@@ -49,6 +49,9 @@ pub struct Findings {
     pub struck: BTreeSet<FaultIndex>,
     /// The faults that ended before any client connected.
     pub too_early: BTreeSet<FaultIndex>,
+    /// Whether the trace reached its size limit before the run ended.
+    #[deprecated(note = "use `Seen::is_cut_short`")]
+    pub is_cut_short: bool,
 }
 
 /// A problem that makes an application test fail unless the user explicitly allows it. The tuple holds a keyword that identifies
@@ -108,7 +111,7 @@ impl Applications {
             written: losses.map(Losses::acknowledged).unwrap_or_default(),
             lost: losses.map(|losses| losses.by_partition(&self.checks.state.ledger, names)).unwrap_or_default(),
             unjudged: self.reading.unjudged(),
-            ..Findings::default()
+            ..self.empty_findings()
         };
         self.count_copies(names, &mut findings);
         for partition in self.partitions() {

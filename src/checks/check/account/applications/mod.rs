@@ -5,6 +5,7 @@
 //! application writes (see [`Applications::compare`]).
 
 mod compared;
+mod compat;
 mod findings;
 mod reading;
 
@@ -36,6 +37,7 @@ pub struct Applications {
     transactions: BTreeMap<TransactionalId, TransactionState>,
     now: Instant,
     has_ended: bool,
+    is_cut_short: bool,
     struck: BTreeSet<FaultIndex>,
     /// The faults that ended before any client connected and therefore did not affect the application.
     too_early: BTreeSet<FaultIndex>,
@@ -64,6 +66,7 @@ impl Applications {
             transactions: BTreeMap::new(),
             now: Instant::ZERO,
             has_ended: false,
+            is_cut_short: false,
             struck: BTreeSet::new(),
             too_early: BTreeSet::new(),
             errors: BTreeMap::new(),
