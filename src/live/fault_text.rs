@@ -1,4 +1,19 @@
-//! Validates the TOML of a fault that is injected into a running cluster.
+//! Validates the TOML of a fault that is injected into a running cluster, and resolves the fault's targets.
+
+use super::Live;
+use crate::ids::ProcessId;
+use crate::scenario::{DURATION_MAX, Scenario};
+
+impl Live {
+    /// Returns the processes that each target of a fault matches now, without injecting the fault. `action` has the same form as in
+    /// [`Live::fault`]. Returns `None` if the fault is invalid.
+    pub fn matched_by(&mut self, action: &str) -> Option<Vec<Vec<ProcessId>>> {
+        self.note_topics();
+        let session = self.script.since(self.next_command_time(), DURATION_MAX);
+        let scenario = Scenario::read(&format!("{session}\n[[faults]]\nat = \"0s\"\n{action}\n"), "session").ok()?;
+        Some(self.world.targets().matched_by(&scenario.faults.last()?.action).into_iter().collect())
+    }
+}
 
 /// Returns whether a TOML fragment contains a table header.
 pub(super) fn has_table_header(keys: &str) -> bool {

@@ -68,6 +68,18 @@ impl World {
         self.slots.iter().map(|slot| (slot.id, slot.is_up))
     }
 
+    /// Returns whether a server has the controller role, either alone or in combined mode.
+    #[must_use]
+    pub fn is_controller(&self, server: ProcessId) -> bool {
+        self.setup.controllers.contains(&server)
+    }
+
+    /// Returns whether a process has begun a controlled shutdown and has not terminated yet.
+    #[must_use]
+    pub fn is_shutting_down(&self, process: ProcessId) -> bool {
+        self.slots.iter().any(|slot| slot.id == process && slot.is_up && !slot.shutdown_faults.is_empty())
+    }
+
     /// Returns the winner of the most recent metadata quorum election.
     #[must_use]
     pub fn controller(&self) -> Option<ProcessId> {

@@ -3,6 +3,7 @@
 //!
 //! Each command is translated into a scenario fault, which targets processes (`b1`) or roles (`leader(orders-0)`).
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use tribunal::error::ErrorCode;
@@ -67,10 +68,15 @@ pub(super) fn process_fault(kind: &'static str, options: &Options) -> Result<Lin
         let (live, names) = (&mut cluster.live, targets.join(", "));
         let is_restart = kind == "restart";
         // Do not add a fault to the session if it would have no effect.
-        if targets.iter().all(|name| live.is_named_up(name) == Some(is_restart)) {
+        let fault = format!("{kind} = {}", list(&targets));
+        let matched = live.matched_by(&fault).unwrap_or_default().concat();
+        if are_all(live, &matched, is_restart) {
             return Ok(format!("{names}: already {}", if is_restart { "up" } else { "down" }));
         }
-        let struck = start(live, &format!("{kind} = {}", list(&targets)), None)?;
+        let struck = start(live, &fault, None)?;
+        if is_restart {
+            restart_after_shutdown(live, &struck)?;
+        }
         let is_client = |processes: &[ProcessId]| processes.iter().all(|process| matches!(process, ProcessId::Client(_)));
         // Skip any role that matched no process. The fault still fires if another target matched.
         let hit = targets.iter().zip(&struck.matched).filter(|(_, processes)| !processes.is_empty());
@@ -108,18 +114,64 @@ pub(super) fn stop_servers(options: &Options) -> Result<LineAction, CommandError
     let targets = targets("stop", options)?;
     LineAction::run(move |cluster| {
         let (live, names) = (&mut cluster.live, targets.join(", "));
-        if targets.iter().all(|name| live.is_named_up(name) == Some(false)) {
+        let fault = format!("shutdown = {}", list(&targets));
+        let mut matched = live.matched_by(&fault).unwrap_or_default();
+        if are_all(live, &matched.concat(), false) {
             return Ok(format!("{names}: already down"));
         }
-        let struck = start(live, &format!("shutdown = {}", list(&targets)), None)?;
-        let named = targets.iter().zip(&struck.matched).map(|(target, processes)| with_processes(live, target, processes));
-        let names = named.collect::<Vec<_>>().join(", ");
-        if live.wait_for_end(&struck.matched.concat(), SERVER_TIME_MAX) {
-            Ok(format!("{}  {names}: down (controlled shutdown complete)", live.now()))
-        } else {
-            Err(CommandError::new(ErrorCode::RequestTimedOut, format!("{names}: still shutting down")))
+        // A broker needs the controller's permission to shut down, so the dedicated controllers stop last, after the combined
+        // servers.
+        let mut stages: BTreeMap<_, Vec<ProcessId>> = BTreeMap::new();
+        for process in matched.concat() {
+            let stage = (live.world().is_controller(process), matches!(process, ProcessId::Controller(_)));
+            stages.entry(stage).or_default().push(process);
         }
+        if stages.len() > 1 {
+            for stage in stages.values() {
+                start(live, &format!("shutdown = {}", list(&names_of(live, stage))), None)?;
+                wait_for_shutdown(live, stage)?;
+            }
+        } else {
+            matched = start(live, &fault, None)?.matched;
+            wait_for_shutdown(live, &matched.concat())?;
+        }
+        let named = targets.iter().zip(&matched).map(|(target, processes)| with_processes(live, target, processes));
+        Ok(format!("{}  {}: down (controlled shutdown complete)", live.now(), named.collect::<Vec<_>>().join(", ")))
     })
+}
+
+/// Waits until the processes have terminated. Returns an error that names the processes that are still running.
+fn wait_for_shutdown(live: &mut Live, processes: &[ProcessId]) -> Result<(), CommandError> {
+    if live.wait_for_end(processes, SERVER_TIME_MAX) {
+        return Ok(());
+    }
+    let names = names_of(live, &shutting_down(live, processes)).join(", ");
+    Err(CommandError::new(ErrorCode::RequestTimedOut, format!("{names}: still shutting down")))
+}
+
+/// Restarts the targets that a `restart` skipped because they were still shutting down. Otherwise, those targets would terminate
+/// after the restart and stay down.
+fn restart_after_shutdown(live: &mut Live, struck: &Struck) -> Result<(), CommandError> {
+    let stopping = shutting_down(live, &struck.matched.concat());
+    if !stopping.is_empty() {
+        wait_for_shutdown(live, &stopping)?;
+        start(live, &format!("restart = {}", list(&names_of(live, &stopping))), None)?;
+    }
+    Ok(())
+}
+
+/// Returns whether there are processes and all of them are up, or all of them are down. A process that is shutting down is neither.
+fn are_all(live: &Live, processes: &[ProcessId], up: bool) -> bool {
+    let mut states = live.world().processes().filter(|(process, _)| processes.contains(process));
+    !processes.is_empty() && states.all(|(process, is_up)| is_up == up && !live.world().is_shutting_down(process))
+}
+
+fn shutting_down(live: &Live, processes: &[ProcessId]) -> Vec<ProcessId> {
+    processes.iter().copied().filter(|process| live.world().is_shutting_down(*process)).collect()
+}
+
+fn names_of(live: &Live, processes: &[ProcessId]) -> Vec<String> {
+    processes.iter().map(|process| live.name_of(*process)).collect()
 }
 
 pub(super) fn pause(options: &mut Options) -> Result<LineAction, CommandError> {
@@ -289,7 +341,7 @@ fn serves_again(live: &mut Live, struck: &Struck) -> bool {
 
 /// Formats a target. A role is followed by the processes that it matched, as in `leader(t-0) is b1`.
 fn with_processes(live: &Live, target: &str, processes: &[ProcessId]) -> String {
-    let names: Vec<String> = processes.iter().map(|process| live.name_of(*process)).collect();
+    let names = names_of(live, processes);
     match names.as_slice() {
         [name] if name == target => name.clone(),
         [name] => format!("{target} is {name}"),
@@ -299,7 +351,7 @@ fn with_processes(live: &Live, target: &str, processes: &[ProcessId]) -> String 
 
 /// Formats a target in the style of fault events, such as `leader(t-0) [b1]`.
 fn in_brackets(live: &Live, target: &str, processes: &[ProcessId]) -> String {
-    let names: Vec<String> = processes.iter().map(|process| live.name_of(*process)).collect();
+    let names = names_of(live, processes);
     if names.is_empty() || names == [target] { target.to_owned() } else { format!("{target} [{}]", names.join(", ")) }
 }
 

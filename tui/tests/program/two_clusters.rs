@@ -196,3 +196,19 @@ fn a_test_judges_both_clusters_and_what_is_copied_between_them() {
     let (status, said, _) = copy("copier", &["one", "two"]);
     assert!(status == Some(1) && said.contains("FAILED: no application used the link between the clusters"), "{said}");
 }
+
+#[test]
+fn a_whole_cluster_stops_and_restarts() {
+    let mut two = Two::start("", &["serve", "west.toml", "east.toml", "--port", "0", "--control", "0"]);
+    let (control, _, east) = (two.line("control: "), two.line("ready: west."), two.line("ready: east.bootstrap.servers="));
+    for (line, result) in [
+        ("restart east", "already up"),
+        ("stop east", "down (controlled shutdown complete)"),
+        ("stop east", "already down"),
+        ("restart east", "restarted and in service"),
+    ] {
+        let (is_ok, text) = order(&control, &json!({ "command": line }));
+        assert!(is_ok && text.contains(result), "{line}: {text}");
+    }
+    writer(&east, "shop")("after the restart");
+}
