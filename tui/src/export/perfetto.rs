@@ -14,8 +14,8 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 
 use serde_json::{Value, json};
 use tribunal::event::{
-    Acks, ApiKey, ClientFact, ControllerFact, Event, Fact, FaultFact, FaultIndex, MessageFacts, Names, NetworkFact, Purpose,
-    ReplicaFact, WorldFact, event_at,
+    Acks, ApiKey, ClientFact, ConnectionNumber, ControllerFact, Event, Fact, FaultFact, FaultIndex, MessageFacts, Names,
+    NetworkFact, Purpose, ReplicaFact, WorldFact, event_at,
 };
 use tribunal::ids::{CorrelationId, ProcessId, SendId, Step, TopicPartition};
 use tribunal::time::Instant;
@@ -23,7 +23,14 @@ use tribunal::time::Instant;
 /// Returns a trace of everything that happened between `from` and `to` (inclusive). `events` must contain the whole run.
 #[must_use]
 pub fn perfetto(events: &[Event], names: &Names, from: Instant, to: Instant) -> String {
-    let mut slices = Slices { events, names, done: Vec::new(), open: BTreeMap::new(), unanswered: BTreeSet::new() };
+    let mut slices = Slices {
+        events,
+        names,
+        done: Vec::new(),
+        open: BTreeMap::new(),
+        unanswered: BTreeSet::new(),
+        connections: BTreeMap::new(),
+    };
     for event in events {
         slices.observe(event);
     }
@@ -62,6 +69,8 @@ struct Slice {
     step: Step,
     /// The step at which the slice's request was sent, and whether the request's flow arrow starts (`true`) or ends at this slice.
     arrow: Option<(Step, bool)>,
+    /// The connection of the slice's request, which is known once the request has been delivered.
+    connection: Option<ConnectionNumber>,
 }
 
 struct Slices<'t> {
@@ -71,6 +80,8 @@ struct Slices<'t> {
     open: BTreeMap<(ProcessId, Subject), Slice>,
     /// The producers with acks=0, whose requests receive no response.
     unanswered: BTreeSet<ProcessId>,
+    /// The open connections, keyed by their client and number, with their server and purpose.
+    connections: BTreeMap<(ProcessId, ConnectionNumber), (ProcessId, Purpose)>,
 }
 
 impl Slices<'_> {
@@ -113,6 +124,10 @@ impl Slices<'_> {
             let open = self.open.range(of_process).take_while(|((process, _), _)| *process == event.process);
             let subjects: Vec<Subject> = open.map(|((_, subject), _)| *subject).collect();
             subjects.into_iter().for_each(|subject| self.end(event.process, subject, event.at));
+            // The connections of a terminated process end without a `ConnectionClosed` event.
+            let own = self.connections.keys().filter(|(client, _)| *client == event.process);
+            let own: Vec<ConnectionNumber> = own.map(|(_, connection)| *connection).collect();
+            own.into_iter().for_each(|connection| self.close(event, connection));
         }
         match fact {
             WorldFact::ProcessStarted { .. } | WorldFact::ProcessResumed {} => self.end(event.process, Subject::Stopped, event.at),
@@ -157,7 +172,7 @@ impl Slices<'_> {
                 let subject = Subject::Asked(*to, message.purpose, message.correlation);
                 self.begin_request(event, event.process, subject, *message, (event.step, true));
             }
-            NetworkFact::MessageDelivered { sent, from, .. } => {
+            NetworkFact::MessageDelivered { sent, from, connection } => {
                 let Some(Fact::Network(NetworkFact::MessageSent { message, .. })) =
                     event_at(self.events, *sent).map(|sent| &sent.fact)
                 else {
@@ -168,17 +183,37 @@ impl Slices<'_> {
                 } else {
                     let subject = Subject::Handled(*from, message.purpose, message.correlation);
                     self.begin_request(event, *from, subject, *message, (*sent, false));
+                    let asked = Subject::Asked(event.process, message.purpose, message.correlation);
+                    for key in [(event.process, subject), (*from, asked)] {
+                        let of_request = self.open.get_mut(&key).filter(|slice| slice.arrow.is_some_and(|(step, _)| step == *sent));
+                        of_request.into_iter().for_each(|slice| _ = slice.connection.get_or_insert(*connection));
+                    }
+                    // A request can still arrive after its client has closed the connection.
+                    if !self.connections.contains_key(&(*from, *connection)) {
+                        self.end(event.process, subject, event.at);
+                    }
                 }
             }
-            // The pending requests on a closed connection will never receive a response.
-            NetworkFact::ConnectionClosed { server, purpose, .. } => {
-                let first = (event.process, Subject::Asked(*server, *purpose, CorrelationId(0)));
-                let last = (event.process, Subject::Asked(*server, *purpose, CorrelationId(u32::MAX)));
-                let open: Vec<Subject> = self.open.range(first..=last).map(|((_, subject), _)| *subject).collect();
-                open.into_iter().for_each(|subject| self.end(event.process, subject, event.at));
+            NetworkFact::ConnectionOpened { server, purpose, connection } => {
+                self.connections.insert((event.process, *connection), (*server, *purpose));
             }
+            NetworkFact::ConnectionClosed { connection, .. } => self.close(event, *connection),
             _ => {}
         }
+    }
+
+    /// Ends the pending requests of a connection on both sides, because they will never receive a response. `event` is an event of
+    /// the connection's client.
+    fn close(&mut self, event: &Event, connection: ConnectionNumber) {
+        let client = event.process;
+        let Some((server, purpose)) = self.connections.remove(&(client, connection)) else { return };
+        let asked = |correlation| (client, Subject::Asked(server, purpose, CorrelationId(correlation)));
+        let handled = |correlation| (server, Subject::Handled(client, purpose, CorrelationId(correlation)));
+        let pending = self.open.range(asked(0)..=asked(u32::MAX)).chain(self.open.range(handled(0)..=handled(u32::MAX)));
+        // An external client can have several connections to one server.
+        let pending = pending.filter(|(_, slice)| slice.connection.is_none_or(|own| own == connection));
+        let pending: Vec<_> = pending.map(|(key, _)| *key).collect();
+        pending.into_iter().for_each(|(process, subject)| self.end(process, subject, event.at));
     }
 
     fn begin_request(&mut self, event: &Event, client: ProcessId, subject: Subject, message: MessageFacts, arrow: (Step, bool)) {
@@ -201,7 +236,7 @@ impl Slices<'_> {
     fn begin(&mut self, event: &Event, subject: Subject, track: String, name: String) {
         let Event { process, at, step, .. } = *event;
         self.end(process, subject, at);
-        self.open.insert((process, subject), Slice { process, track, name, from: at, to: at, step, arrow: None });
+        self.open.insert((process, subject), Slice { process, track, name, from: at, to: at, step, arrow: None, connection: None });
     }
 
     fn end(&mut self, process: ProcessId, subject: Subject, at: Instant) {

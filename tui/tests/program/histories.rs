@@ -136,3 +136,15 @@ fn a_trace_for_perfetto_keeps_to_its_format() {
     assert!(part.len() < 60_000 && part.contains("crash leader(orders-0)") && !part.contains("\"ts\":3"), "{}", part.len());
     assert_eq!(tribunal(&["export", "06-lost-ack", "--format", "perfetto", "--seconds", "3"]).0, Some(2));
 }
+
+#[test]
+fn a_perfetto_slice_ends_when_its_connection_closes() {
+    // In both runs, clients close connections on which a broker has not responded to a request.
+    for scenario in ["04-retry", "06-lost-ack"] {
+        let trace: Value =
+            serde_json::from_str(&tribunal(&["export", scenario, "--format", "perfetto"]).1).expect("one JSON object");
+        let rows = trace["traceEvents"].as_array().expect("a list of events");
+        let lengths = rows.iter().filter(|row| row["cat"] == "handles: metadata").filter_map(|row| row["dur"].as_u64());
+        assert!(lengths.max().is_some_and(|longest| longest < 1_000_000), "{scenario}");
+    }
+}
