@@ -52,6 +52,9 @@ pub(crate) struct Open {
     changes: Changes,
     #[command(flatten)]
     frame: FrameOptions,
+    /// The port of the web server on 127.0.0.1. Defaults to a free port.
+    #[arg(long, default_value_t = 0, hide_default_value = true)]
+    port: u16,
     /// Print the URL without opening a browser.
     #[arg(long)]
     no_browser: bool,
@@ -70,7 +73,7 @@ impl Open {
             return output::print(&html(self.public.as_deref()));
         }
         let (page, link) = self.page()?;
-        show(&page, &link, self.no_browser, self.public.as_deref())
+        show(&page, &link, self.port, self.no_browser, self.public.as_deref())
     }
 
     /// Returns the initial state of each tab and the URL fragment. Returns an error if the scenario or a change to it is invalid.
@@ -111,7 +114,7 @@ impl Open {
 
 /// Opens a page of the book in the browser. Commands shown on the page are links that open the corresponding run.
 pub(super) fn book(page: &str) -> Result<ExitVerdict, Problem> {
-    show(&Page::default(), &format!("{BOOK}{page}"), false, None)
+    show(&Page::default(), &format!("{BOOK}{page}"), 0, false, None)
 }
 
 /// Validates the public URL of the page. The URL is embedded in the HTML and is the prefix of every copied link.
@@ -125,9 +128,12 @@ fn public_address(text: &str) -> Result<String, String> {
 }
 
 /// Starts the server and opens `path` in the browser.
-fn show(page: &Page, path: &str, no_browser: bool, public: Option<&str>) -> Result<ExitVerdict, Problem> {
-    let server = Server::http("127.0.0.1:0").map_err(|error| Problem::new(format!("cannot start the web server: {error}")))?;
-    let host = server.server_addr().to_string();
+fn show(page: &Page, path: &str, port: u16, no_browser: bool, public: Option<&str>) -> Result<ExitVerdict, Problem> {
+    let server = Server::http(("127.0.0.1", port)).map_err(|error| {
+        Problem::with_help(format!("cannot start the web server on port {port}: {error}"), "choose a different port with --port")
+    })?;
+    // A browser omits HTTP's default port from the `Host` and `Origin` headers.
+    let host = if port == 80 { "127.0.0.1".to_owned() } else { server.server_addr().to_string() };
     let address = format!("http://{host}/{path}");
     output::line(&address)?;
     output::line(&format!("The server stops when you press Ctrl-C, or after {IDLE_MINUTES} minutes without a request."))?;

@@ -111,3 +111,14 @@ fn the_moving_picture_has_an_address_and_runs_what_its_reader_chooses() {
     assert!(ask(false).contains("Bob’s order is lost"), "{}", ask(false));
     assert!(ask(true).contains("Bob’s order is safe"), "{}", ask(true));
 }
+
+#[test]
+fn the_port_can_be_chosen() {
+    let first = Program::start(&[]);
+    let (_, port) = first.host.split_once(':').expect("the address has a port");
+    let port = port.to_owned();
+    let taken = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["open", "--no-browser", "--port", &port]).output();
+    assert_eq!(taken.expect("the program starts").status.code(), Some(2));
+    drop(first);
+    assert_eq!(Program::start(&["--port", &port]).host, format!("127.0.0.1:{port}"));
+}
