@@ -18,6 +18,7 @@ pub mod export;
 #[doc(hidden)]
 pub mod files;
 pub mod learn;
+mod markup;
 pub mod narrate;
 pub mod page;
 pub mod panes;

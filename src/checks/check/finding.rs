@@ -6,6 +6,7 @@ use super::list::RunEnd;
 use super::{CheckResult, Claim, KafkaFault, Place, Status, ViolationKind};
 use crate::trace::Names;
 use tribunal_model::event::Event;
+use tribunal_model::event::keys::one_line;
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
 use tribunal_model::time::Instant;
 
@@ -191,6 +192,8 @@ impl Finding {
                 None => result.detail = format!("{}: {}", claim.needs, self.judged),
             },
         }
+        // The detail may quote group IDs and transactional IDs, which can contain any character.
+        result.detail = one_line(result.detail).into_owned();
         result
     }
 }

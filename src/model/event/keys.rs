@@ -9,6 +9,8 @@
 //! Invariant: every record key is formatted by this module, so that event lines, explanations, the terminal UI and `dump` all
 //! display a key in the same way.
 
+use std::borrow::Cow;
+
 use super::canonical::{Field, unknown};
 use super::{GroupKey, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, TransactionalId};
 use crate::error::StorageError;
@@ -102,6 +104,14 @@ pub fn escaped(bytes: &[u8]) -> String {
         }
     }
     text
+}
+
+/// Escapes line breaks and the other characters that are not safe to print, so that user-supplied text stays on its line and cannot
+/// control a terminal. Text that needs no escaping is returned without being copied.
+#[must_use]
+pub fn one_line<'t>(text: impl Into<Cow<'t, str>>) -> Cow<'t, str> {
+    let text = text.into();
+    if text.chars().all(is_plain) { text } else { Cow::Owned(escaped(text.as_bytes())) }
 }
 
 /// Returns whether the character is safe to print to a terminal.

@@ -104,7 +104,9 @@ impl Event {
     /// searches `events` to find when a message or a record was sent.
     #[must_use]
     pub fn text(&self, names: &Names, events: &[Self]) -> EventText {
-        self.fact.text(self, TextContext { names, events })
+        let EventText { mark, words } = self.fact.text(self, TextContext { names, events });
+        // Group IDs, transactional IDs and other names that users choose may contain any character.
+        EventText { mark, words: keys::one_line(words).into_owned() }
     }
 
     /// Returns whether this is a key event. The `run` command prints key events, and the terminal UI stops at them. Key events

@@ -6,7 +6,7 @@
 use crate::sorted::SortedMap;
 use std::borrow::Cow;
 
-use super::keys::Keys;
+use super::keys::{Keys, one_line};
 use super::{ControllerFact, Event, Fact, FaultFact, FaultIndex, WorldFact};
 use crate::ids::{BrokerSet, Offset, ProcessId, TopicId, TopicPartition};
 
@@ -99,10 +99,10 @@ impl Names {
         Keys::of(&self.partition(partition))
     }
 
-    /// Returns the text of a scenario fault or a generated random fault.
+    /// Returns the text of a scenario fault or a generated random fault, escaped so that it is one line.
     #[must_use]
     pub fn fault(&self, fault: FaultIndex) -> Cow<'_, str> {
-        self.faults.get(&fault).map_or_else(|| Cow::Owned(format!("fault {}", fault.0)), |text| Cow::Borrowed(text.as_str()))
+        self.faults.get(&fault).map_or_else(|| Cow::Owned(format!("fault {}", fault.0)), one_line)
     }
 
     /// Returns the text of a fault without its start time and duration, such as `cut b1 | b2`.

@@ -18,7 +18,7 @@ use tribunal::ids::{ProcessId, TopicPartition};
 use tribunal::log::dump::{self, BatchDump, Checkpoint, DirectoryDump, FileDump, LogDump, SegmentDump};
 use tribunal::record::control::ControlRecord;
 use tribunal::record::{Compression, Record};
-use tribunal::trace::keys::escaped;
+use tribunal::trace::keys::{escaped, one_line};
 use tribunal::trace::{Keys, Names};
 
 use words::without_types;
@@ -223,7 +223,7 @@ fn one_record(record: &Record, sequence: &str, is_control: bool, what: &RecordFo
         }
         RecordFormat::Records(keys, names) => key_and_value(record, sequence, *keys, names),
     };
-    format!("| offset: {} CreateTime: {} {what}\n", record.offset.0, record.timestamp.0)
+    format!("| offset: {} CreateTime: {} {}\n", record.offset.0, record.timestamp.0, one_line(what))
 }
 
 /// Formats a transaction marker.

@@ -107,7 +107,7 @@ impl StyledText {
         }
         self.columns += self.blanks + 1;
         self.blanks = 0;
-        self.letters.push_str(&symbol.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;"));
+        self.letters.push_str(&crate::markup::content(symbol));
     }
 
     /// Writes this span of text as SVG, and appends `gap` if the span is followed by a space.

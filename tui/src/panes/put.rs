@@ -272,7 +272,7 @@ pub fn wrapped(text: &str, most: i32) -> Vec<String> {
 
 /// Returns `?` in place of any character that is not exactly one column wide.
 fn narrow(glyph: char) -> char {
-    if unicode_width::UnicodeWidthChar::width(glyph) == Some(1) { glyph } else { '?' }
+    if unicode_width::UnicodeWidthChar::width(glyph) == Some(1) && tribunal::trace::keys::is_plain(glyph) { glyph } else { '?' }
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal::error::ErrorCode;
 use tribunal::event::TransactionFacts;
+use tribunal::event::keys::one_line;
 use tribunal::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerIdentity, TopicId};
 use tribunal::live::{Answer, Live};
 use tribunal::protocol::{
@@ -248,6 +249,7 @@ pub(super) fn check_transactional_id(id: &str) -> Result<(), CommandError> {
     if !id.is_empty() && !id.contains(char::is_whitespace) {
         return Ok(());
     }
+    let id = one_line(id);
     Err(CommandError::invalid(format!("invalid transactional ID `{id}`: the ID must be non-empty and contain no whitespace")))
 }
 
@@ -257,6 +259,7 @@ pub(super) fn check_group_id(group: &str) -> Result<(), CommandError> {
     if !group.is_empty() && !group.contains(char::is_whitespace) {
         return Ok(());
     }
+    let group = one_line(group);
     Err(CommandError::new(
         ErrorCode::InvalidGroupId,
         format!("invalid group ID `{group}`: the ID must be non-empty and contain no whitespace"),

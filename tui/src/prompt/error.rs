@@ -56,6 +56,7 @@ impl CommandError {
 
     /// Creates an error from an error response. `subject` is the topic, partition, group or broker that the request referred to.
     pub(super) fn from_code(code: ErrorCode, subject: &str) -> Self {
+        let subject = tribunal::event::keys::one_line(subject);
         let message = match code {
             ErrorCode::UnknownTopicOrPartition => format!("the topic or partition {subject} does not exist"),
             ErrorCode::TopicAlreadyExists => format!("{subject} already exists"),

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal::error::ErrorCode;
+use tribunal::event::keys::one_line;
 use tribunal::event::{GroupKind, GroupState, MemberId};
 use tribunal::ids::{Offset, PartitionIndex};
 use tribunal::live::Live;
@@ -188,14 +189,14 @@ fn list(live: &mut Live, filter: &ListedGroups) -> Result<String, CommandError> 
     let has = |words: &Option<Vec<&str>>, word: &str| words.as_ref().is_none_or(|words| words.is_empty() || words.contains(&word));
     groups.retain(|_, (kind, state)| has(&types, &format!("{kind:?}")) && has(&states, &format!("{state:?}")));
     if states.is_none() && types.is_none() {
-        return Ok(groups.keys().map(|group| format!("{group}\n")).collect());
+        return Ok(groups.keys().map(|group| format!("{}\n", one_line(group))).collect());
     }
     let line = |group: &str, kind: &str, state: &str| {
         let kind = if types.is_some() { format!(" {kind:<20}") } else { String::new() };
         let state = if states.is_some() { format!(" {state}") } else { String::new() };
         format!("{}\n", format!("{group:<25}{kind}{state}").trim_end())
     };
-    let lines = groups.iter().map(|(group, (kind, state))| line(group, &format!("{kind:?}"), &format!("{state:?}")));
+    let lines = groups.iter().map(|(group, (kind, state))| line(&one_line(group), &format!("{kind:?}"), &format!("{state:?}")));
     Ok(line("GROUP", "TYPE", "STATE") + &lines.collect::<String>())
 }
 
@@ -269,7 +270,7 @@ fn describe_group(live: &mut Live, group: &str, view: GroupColumns) -> Result<St
     match view {
         GroupColumns::State => {
             let coordinator = coordinator.map_or_else(|| "-".to_owned(), |broker| format!("b{0} ({0})", broker.0));
-            let strategy = if described.assignor.is_empty() { "-" } else { &described.assignor };
+            let strategy = one_line(if described.assignor.is_empty() { "-" } else { &described.assignor });
             let (state, members) = (format!("{:?}", described.state), described.members.len());
             Ok(format!(
                 "{:<15} {:<25} {:<20} {:<20} #MEMBERS\n{group:<15} {coordinator:<25} {strategy:<20} {state:<20} {members}\n",
@@ -292,7 +293,7 @@ fn members(group: &str, described: &DescribedGroup, with_assignments: bool) -> S
     let last = if with_assignments { "#PARTITIONS     CURRENT-ASSIGNMENT" } else { "#PARTITIONS" };
     text += &format!("{:<15} {:<width$} {:<15} {:<15} {last}\n", "GROUP", "CONSUMER-ID", "HOST", "CLIENT-ID");
     for DescribedMember { member, client, assignment, .. } in &described.members {
-        let count = assignment.len();
+        let (member, client, count) = (one_line(member.as_str()), one_line(client.as_str()), assignment.len());
         let last = if with_assignments { format!("{count:<15} {}", assignment_text(assignment)) } else { count.to_string() };
         text += &format!("{group:<15} {member:<width$} {:<15} {client:<15} {last}\n", "-");
     }
@@ -311,7 +312,7 @@ fn assignment_text(assignment: &[NamedPartition]) -> String {
         topics.entry(&named.topic).or_default().push(named.partition.to_string());
     }
     let topics: Vec<_> = topics.iter().map(|(topic, partitions)| format!("{topic}:{}", partitions.join(","))).collect();
-    if topics.is_empty() { "-".to_owned() } else { topics.join(",") }
+    if topics.is_empty() { "-".to_owned() } else { one_line(topics.join(",")).into_owned() }
 }
 
 /// Formats the committed offset and the lag of every partition that is assigned to the group or has a committed offset.
@@ -361,9 +362,9 @@ fn offsets(live: &mut Live, group: &str, described: &DescribedGroup, with_epochs
             offset(current),
             offset(end),
             or_dash(lag),
-            or_dash(owner.map(|member| member.member.to_string())),
+            or_dash(owner.map(|member| one_line(member.member.as_str()).into_owned())),
             "-",
-            or_dash(owner.map(|member| member.client.to_string())),
+            or_dash(owner.map(|member| one_line(member.client.as_str()).into_owned())),
         );
     }
     Ok(text)

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use tribunal::error::ErrorCode;
+use tribunal::event::keys::one_line;
 use tribunal::event::{TransactionCall, TransactionFacts, TransactionState};
 use tribunal::ids::{BrokerId, Offset, PartitionIndex, ProducerEpoch, ProducerId, ProducerIdentity, TopicPartition};
 use tribunal::live::{Live, Transacted};
@@ -421,7 +422,7 @@ impl AlignedTable {
     }
 
     fn row<const N: usize>(&mut self, values: [String; N]) {
-        self.rows.push(values.into());
+        self.rows.push(values.map(|value| one_line(value).into_owned()).into());
     }
 
     fn text(&self) -> String {

@@ -12,6 +12,7 @@ use super::moment::{FLIGHT, Flying, Node, Seen, Spot};
 use super::places::{Places, Point};
 use super::plan::{Flight, Plan, Span};
 use super::targets::links;
+use crate::markup;
 
 /// The time for which the final frame is held before the animation loops, in milliseconds.
 const HOLD: i64 = 3_000;
@@ -339,7 +340,7 @@ impl Film<'_> {
                 let _ = writeln!(css, "@keyframes {id}{{{frames}to{{{}}}}}#{id}{{animation-name:{id}}}", look(last));
             }
         }
-        let told: Vec<String> = self.plan.sentences.iter().map(|sentence| escaped(&sentence.text)).collect();
+        let told: Vec<String> = self.plan.sentences.iter().map(|sentence| markup::attribute(&sentence.text)).collect();
         let mut motion = format!("g[id]{{animation:{whole}ms linear infinite}}\n{css}");
         let (width, mut height, mut top, mut ground) = (self.places.size.0, self.places.size.1 + 4, 0, String::new());
         if is_file {
@@ -357,7 +358,7 @@ impl Film<'_> {
                 (false, true) => " class=\"small\"",
                 (false, false) => "",
             },
-            escaped(title),
+            markup::attribute(title),
             told.join(" "),
             layers.concat()
         )
@@ -408,7 +409,7 @@ fn card(class: &str, (width, height): Point, round: i64) -> String {
 }
 
 fn text(x: i64, y: i64, words: &str, class: &str, anchor: &str) -> String {
-    format!("<text x=\"{x}\" y=\"{y}\" class=\"{}\" text-anchor=\"{anchor}\">{}</text>", class.trim_end(), escaped(words))
+    format!("<text x=\"{x}\" y=\"{y}\" class=\"{}\" text-anchor=\"{anchor}\">{}</text>", class.trim_end(), markup::attribute(words))
 }
 
 /// Returns a text element that is compressed horizontally if it might be wider than `room`. The viewer's font is unknown, so the
@@ -439,10 +440,6 @@ fn with_head(mut way: Vec<Point>) -> Vec<Point> {
         way.extend([(tip.0 + x - y * 2 / 3, tip.1 + y + x * 2 / 3), tip, (tip.0 + x + y * 2 / 3, tip.1 + y - x * 2 / 3)]);
     }
     way
-}
-
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
 const STAR: &str =

@@ -5,8 +5,8 @@ use std::fmt::Write;
 
 use ratatui_core::layout::Size;
 
-use super::escaped;
 use crate::export::Format;
+use crate::markup;
 use crate::page::link::FrameLink;
 use crate::page::run;
 use crate::screen::theme::Look;
@@ -22,20 +22,20 @@ pub(super) fn block(language: &str, text: &str, frame: Option<&FrameLink>) -> St
     if let Some(picture) = frame.and_then(|link| picture(link, text)) {
         return picture;
     }
-    let class = if language.is_empty() { String::new() } else { format!(" class=\"language-{}\"", escaped(language)) };
+    let class = if language.is_empty() { String::new() } else { format!(" class=\"language-{}\"", markup::attribute(language)) };
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     if !matches!(language, "rust" | "toml") || lines.len() <= WHOLE {
-        return format!("<pre><code{class}>{}</code></pre>\n", escaped(text));
+        return format!("<pre><code{class}>{}</code></pre>\n", markup::content(text));
     }
     // The visible part of a collapsed code block should not end with a blank line.
     let seen = (1..=SEEN).rev().find(|count| lines.get(count - 1).is_some_and(|line| !line.trim().is_empty())).unwrap_or(SEEN);
     let (seen, rest) = lines.split_at(seen);
-    let mut folded = format!("<pre class=\"folded\"><code{class}>{}</code></pre>\n", escaped(&seen.concat()));
+    let mut folded = format!("<pre class=\"folded\"><code{class}>{}</code></pre>\n", markup::content(&seen.concat()));
     let _ = write!(
         folded,
         "<details class=\"rest\"><summary>{} more lines</summary>\n<pre><code{class}>{}</code></pre>\n</details>\n",
         rest.len(),
-        escaped(&rest.concat()),
+        markup::content(&rest.concat()),
     );
     folded
 }
@@ -60,5 +60,5 @@ fn is_same(one: &str, other: &str) -> bool {
 }
 
 fn described(link: &FrameLink, model: &Model) -> String {
-    escaped(&format!("Screenshot of tribunal watch {} at {}", link.story, model.now())).replace('"', "&quot;")
+    markup::attribute(&format!("Screenshot of tribunal watch {} at {}", link.story, model.now()))
 }

@@ -18,6 +18,7 @@ use pulldown_cmark::{CodeBlockKind, CowStr, Event, HeadingLevel, Options, Parser
 use tribunal::book::{Entry, MovedPage, PAGES, PICTURES, contents, moved};
 use tribunal::scenario::embedded;
 
+use crate::markup;
 use crate::page::link::FrameLink;
 use crate::page::picture::PICTURE;
 
@@ -81,7 +82,7 @@ fn redirect(moved: MovedPage) -> String {
     format!(
         "<!doctype html>\n<meta charset=\"utf-8\">\n<meta http-equiv=\"refresh\" content=\"0; url={target}\">\n<title>{title}</title>\n\
         <a id=\"moved\" href=\"{target}\">{title}</a>\n<script src=\"{root}{SCRIPT}\"></script>\n",
-        title = escaped(title_of(moved.new)),
+        title = markup::content(title_of(moved.new)),
     )
 }
 
@@ -97,7 +98,7 @@ fn page(name: &str, markdown: &str, beside: Beside<'_>) -> String {
     let root = "../".repeat(name.matches('/').count());
     let title = title_of(name);
     let mut body = String::new();
-    let runs = beside.page.map(|page| format!("{root}{page}"));
+    let runs = beside.page.map(|page| markup::attribute(&format!("{root}{page}")));
     html::push_html(&mut body, events(markdown, runs.as_deref()).into_iter());
     let start =
         runs.map(|page| format!("<a class=\"start\" href=\"{page}\">Animation, scenarios and exercises</a>\n")).unwrap_or_default();
@@ -108,7 +109,7 @@ fn page(name: &str, markdown: &str, beside: Beside<'_>) -> String {
         <title>{title} · Tribunal</title>\n<link rel=\"stylesheet\" href=\"{root}{STYLE}\">\n\
         <script src=\"{root}{SCRIPT}\" defer></script>\n{script}</head>\n<body>\n\
         <main>\n<a class=\"menu\" href=\"#chapters\">Chapters</a>\n{start}{form}{body}{neighbours}</main>\n{contents}</body>\n</html>\n",
-        title = escaped(title),
+        title = markup::content(title),
         form = search::FORM,
         contents = table_of_contents(name, &root),
         neighbours = neighbours(name, &root),
@@ -129,10 +130,10 @@ fn table_of_contents(current: &str, root: &str) -> String {
     let mut list = String::from("<nav id=\"chapters\" aria-label=\"Chapters\">\n<ul>\n");
     for entry in contents() {
         list += &match entry {
-            Entry::Part(title) => format!("<li class=\"part\">{}</li>\n", escaped(title)),
+            Entry::Part(title) => format!("<li class=\"part\">{}</li>\n", markup::content(title)),
             Entry::Page(name, title) => {
                 let here = if name == current { " aria-current=\"page\"" } else { "" };
-                format!("<li><a href=\"{root}{}\"{here}>{}</a></li>\n", path_of(name), escaped(title))
+                format!("<li><a href=\"{root}{}\"{here}>{}</a></li>\n", path_of(name), markup::content(title))
             }
         };
     }
@@ -144,7 +145,7 @@ fn neighbours(name: &str, root: &str) -> String {
     let index = PAGES.iter().position(|(listed, _)| *listed == name);
     let link = |index: Option<usize>, relation: &str| {
         let Some((name, _)) = index.and_then(|index| PAGES.get(index)) else { return String::new() };
-        format!("<a rel=\"{relation}\" href=\"{root}{}\">{}</a>\n", path_of(name), escaped(title_of(name)))
+        format!("<a rel=\"{relation}\" href=\"{root}{}\">{}</a>\n", path_of(name), markup::content(title_of(name)))
     };
     let before = link(index.and_then(|index| index.checked_sub(1)), "prev");
     let after = link(index.map(|index| index + 1), "next");
@@ -188,7 +189,8 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> Vec<Event<'a>> {
                 if let (Some(page), Some(link)) = (page, frame.take().or_else(|| link_to_run(&text))) {
                     let words = if link.get("at").is_some() { "Open this step in your browser" } else { "Run it in your browser" };
                     events.push(Event::Html(
-                        format!("<p class=\"run\"><a href=\"{page}#{}\">{words}</a></p>\n", escaped(&link.to_string())).into(),
+                        format!("<p class=\"run\"><a href=\"{page}#{}\">{words}</a></p>\n", markup::attribute(&link.to_string()))
+                            .into(),
                     ));
                 }
                 continue;
@@ -302,10 +304,6 @@ fn anchor(heading: &str) -> String {
         _ => letter.is_alphanumeric().then(|| letter.to_ascii_lowercase()),
     };
     heading.trim().chars().filter_map(letter).collect()
-}
-
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
+use tribunal_model::event::keys::one_line;
 use tribunal_model::event::{
     BatchFacts, CleaningReason, ClientFact, Event, Fact, GroupFact, GroupId, LogFact, Names, ReplicaFact, WorldFact,
 };
@@ -360,6 +361,6 @@ impl Life<'_> {
 
     fn add(&mut self, event: &Event, text: &str) {
         let process = self.names.process(event.process);
-        self.moments.push(Moment { step: event.step, text: format!("{process} {text}") });
+        self.moments.push(Moment { step: event.step, text: one_line(format!("{process} {text}")).into_owned() });
     }
 }
