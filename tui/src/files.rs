@@ -1,9 +1,13 @@
 //! Helpers for writing files and quoting shell arguments.
 
+mod paths;
+
 use std::borrow::Cow;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+
+pub use paths::{CommandPaths, OutputKind, PathError};
 
 /// Replaces a file atomically by first writing to a temporary file in the same directory. If an error occurs, the old file is
 /// unchanged.

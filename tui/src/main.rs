@@ -1,6 +1,7 @@
 //! The `tribunal` binary, which provides the command-line interface and the terminal UI.
 //!
-//! The exit status is 0 if the run passes, 1 if the run fails and 2 if the input is invalid.
+//! The exit status is 0 if the run passes, 1 if the run fails and 2 if the input is invalid. The status is 141 if the output pipe
+//! was closed before there was a verdict.
 
 mod commands;
 

@@ -31,7 +31,7 @@ impl Diff {
 pub(crate) fn print(left: &Trace, right: &Trace) -> Result<ExitVerdict, Problem> {
     let inputs = differing_inputs(left, right);
     for input in &inputs {
-        output::line(input)?;
+        output::line(&output::in_line(input))?;
     }
     // Skip the first event, which contains the inputs that were compared above.
     let Some(difference) = diff::first_difference(after_first(left), after_first(right)) else {

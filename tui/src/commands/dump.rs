@@ -129,11 +129,11 @@ fn world_at(recorded: &RecordedRun, seed: u64, step: Step) -> World {
         });
     }
     if let Some(step) = difference {
-        eprintln!(
+        output::note(&format!(
             "note: this dump comes from a rerun of the scenario that omits the requests of external clients. The rerun \
              differs from the recorded run from step {} onward",
             step.0
-        );
+        ));
     }
     world
 }

@@ -10,7 +10,7 @@ use ratatui_core::layout::{Position, Rect, Size};
 use tribunal::ids::{Offset, Step};
 use tribunal::time::{Duration, Instant};
 use tribunal_tui::export::{Format, Shot, cast, moving, perfetto, time_of};
-use tribunal_tui::files;
+use tribunal_tui::files::{self, CommandPaths, OutputKind};
 use tribunal_tui::scene::{Focus, NoScene, Scene, SceneForm, Wanted};
 use tribunal_tui::screen::{self, Look, Model, ViewKind};
 
@@ -99,6 +99,7 @@ impl ExportForm {
 
 impl Export {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
+        CommandPaths::silently_reading([&self.options.scenario]).writing("--output", &self.output, OutputKind::Text)?;
         if self.scene {
             return self.scene();
         }

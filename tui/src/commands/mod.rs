@@ -77,6 +77,43 @@ pub(crate) enum ExitVerdict {
     NotMet,
 }
 
+/// The exit status that a shell reports for a process that was killed by SIGPIPE.
+const CLOSED_PIPE: u8 = 141;
+
+/// What a command does when the process that reads its output closes the pipe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum OnClosedPipe {
+    /// The command only prints text, so it stops with status 0.
+    Succeed,
+    /// The command's status is a verdict, so the command finishes without output. If it has further runs to start, it stops
+    /// instead.
+    Finish,
+    /// The command would run for as long as it receives input, so it stops with [`CLOSED_PIPE`].
+    Abort,
+}
+
+impl ProgramCommand {
+    fn on_closed_pipe(&self) -> OnClosedPipe {
+        match self {
+            Self::Watch(_) | Self::Open(_) | Self::Explain(_) | Self::Export(_) | Self::Dump(_) | Self::Book(_) | Self::Schema => {
+                OnClosedPipe::Succeed
+            }
+            Self::Run(_)
+            | Self::Explore(_)
+            | Self::Merge(_)
+            | Self::Shrink(_)
+            | Self::Museum(_)
+            | Self::Check(_)
+            | Self::Diff(_)
+            | Self::Verify(_)
+            | Self::Test(_)
+            | Self::Replay(_)
+            | Self::Learn(_) => OnClosedPipe::Finish,
+            Self::Shell(_) | Self::Serve(_) => OnClosedPipe::Abort,
+        }
+    }
+}
+
 pub(crate) fn run() -> ExitCode {
     let arguments =
         match help::grouped(Arguments::command()).try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches)) {
@@ -86,6 +123,10 @@ pub(crate) fn run() -> ExitCode {
                 return ExitCode::from(if refusal.use_stderr() { 2 } else { 0 });
             }
         };
+    let on_closed_pipe = arguments.command.as_ref().map_or(OnClosedPipe::Succeed, ProgramCommand::on_closed_pipe);
+    if on_closed_pipe == OnClosedPipe::Finish {
+        output::continue_after_closed_pipe();
+    }
     let result = match arguments.command {
         None => stories::browse(),
         Some(ProgramCommand::Run(command)) => command.execute(),
@@ -112,7 +153,8 @@ pub(crate) fn run() -> ExitCode {
     match result {
         Ok(ExitVerdict::Met) => ExitCode::SUCCESS,
         Ok(ExitVerdict::NotMet) => ExitCode::from(1),
-        Err(Problem::ClosedPipe) => ExitCode::SUCCESS,
+        Err(Problem::ClosedPipe) if on_closed_pipe == OnClosedPipe::Succeed => ExitCode::SUCCESS,
+        Err(Problem::ClosedPipe) => ExitCode::from(CLOSED_PIPE),
         Err(problem) => {
             problem.print();
             ExitCode::from(2)

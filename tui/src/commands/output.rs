@@ -1,12 +1,51 @@
-//! Writes to standard output, which the reading process may close at any time.
+//! Writes to standard output and standard error, which the reading process may close at any time.
 
 use std::borrow::Cow;
-use std::io::Write;
+use std::io::{self, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use tribunal::trace::keys::is_plain;
+use tribunal::trace::keys::{is_plain, one_line};
 
 use super::ExitVerdict;
 use super::problem::Problem;
+
+/// Whether output to a closed pipe is discarded instead of ending the command.
+static DISCARDS_OUTPUT: AtomicBool = AtomicBool::new(false);
+/// Whether any output has been discarded.
+static IS_CLOSED: AtomicBool = AtomicBool::new(false);
+
+/// Makes the command continue after its output pipe is closed, so that it writes its files and exits with the status of its
+/// verdict.
+pub(crate) fn continue_after_closed_pipe() {
+    DISCARDS_OUTPUT.store(true, Ordering::Relaxed);
+}
+
+/// Returns whether output has been discarded because the pipe is closed. A command should then start no further runs.
+pub(crate) fn is_closed() -> bool {
+    IS_CLOSED.load(Ordering::Relaxed)
+}
+
+/// Converts the result of a write to standard output. Every write by a command that has a verdict must pass through this function.
+pub(crate) fn written(result: io::Result<()>) -> Result<(), Problem> {
+    match result.map_err(Problem::from) {
+        Err(Problem::ClosedPipe) if DISCARDS_OUTPUT.load(Ordering::Relaxed) => {
+            IS_CLOSED.store(true, Ordering::Relaxed);
+            Ok(())
+        }
+        result => result,
+    }
+}
+
+/// Returns the verdict of a command that stopped early because its output pipe was closed. A failure is final, but a command that
+/// has not failed yet has no verdict.
+pub(crate) fn cut_short(has_failed: bool) -> Result<ExitVerdict, Problem> {
+    if has_failed { Ok(ExitVerdict::NotMet) } else { Err(Problem::ClosedPipe) }
+}
+
+/// Prints a note to standard error. Unlike `eprintln!`, this function does not panic if standard error is closed.
+pub(crate) fn note(text: &str) {
+    let _ = writeln!(io::stderr(), "{}", shown(text));
+}
 
 /// Prints `text` as the entire output of a successful command.
 pub(crate) fn print(text: &str) -> Result<ExitVerdict, Problem> {
@@ -15,28 +54,26 @@ pub(crate) fn print(text: &str) -> Result<ExitVerdict, Problem> {
 }
 
 pub(crate) fn line(text: &str) -> Result<(), Problem> {
-    let mut out = std::io::stdout().lock();
-    out.write_all(shown(text.trim_end()).as_bytes())?;
-    out.write_all(b"\n")?;
-    out.flush()?;
-    Ok(())
+    let mut out = io::stdout().lock();
+    written(writeln!(out, "{}", shown(text.trim_end())).and_then(|()| out.flush()))
 }
 
-/// Escapes control characters, so that user-supplied text cannot control the terminal.
+/// Escapes control characters, so that user-supplied text cannot control the terminal. Escaping keeps a JSON document valid.
 pub(crate) fn shown(text: &str) -> Cow<'_, str> {
     let is_harmless = |letter: char| is_plain(letter) || letter == '\n' || letter == '\t';
     if text.chars().all(is_harmless) {
         return Cow::Borrowed(text);
     }
-    let escape = |letter: char| if is_harmless(letter) { letter.to_string() } else { letter.escape_default().to_string() };
+    let escape = |letter: char| match letter {
+        _ if is_harmless(letter) => letter.to_string(),
+        '\0'..' ' => letter.escape_default().to_string(),
+        // A JSON string may contain the remaining characters unescaped, so they need an escape sequence that JSON accepts.
+        _ => format!("\\u{:04x}", u32::from(letter)),
+    };
     Cow::Owned(text.chars().map(escape).collect())
 }
 
 /// Escapes control characters and line breaks, so that a record key cannot imitate a line of the verdict.
 pub(crate) fn in_line(text: &str) -> Cow<'_, str> {
-    if text.chars().all(is_plain) {
-        return Cow::Borrowed(text);
-    }
-    let escape = |letter: char| if is_plain(letter) { letter.to_string() } else { letter.escape_default().to_string() };
-    Cow::Owned(text.chars().map(escape).collect())
+    one_line(text)
 }

@@ -8,6 +8,7 @@ use tribunal::scenario::ScenarioError;
 use tribunal::trace::keys::is_plain;
 
 use super::output::shown;
+use tribunal_tui::files::PathError;
 use tribunal_tui::panes::put::wrapped;
 
 /// The width at which the messages around a source snippet are wrapped.
@@ -27,8 +28,8 @@ pub(crate) enum Problem {
         message: String,
         help: Option<String>,
     },
-    /// The process that reads the output has closed the pipe, as in `tribunal run … | head`. A closed pipe is not treated as an
-    /// error.
+    /// The process that reads the output has closed the pipe, as in `tribunal run … | head`. No message is printed. A command
+    /// that only prints text exits with status 0, and any other command exits with status 141.
     ClosedPipe,
 }
 
@@ -92,6 +93,17 @@ impl From<ScenarioError> for Problem {
     }
 }
 
+impl From<PathError> for Problem {
+    fn from(error: PathError) -> Self {
+        match &error {
+            PathError::Conflict { option, .. } => {
+                Self::with_help(error.to_string(), format!("choose a different path for {option}"))
+            }
+            PathError::Unwritable { .. } => Self::new(error.to_string()),
+        }
+    }
+}
+
 impl From<std::io::Error> for Problem {
     fn from(error: std::io::Error) -> Self {
         if error.kind() == std::io::ErrorKind::BrokenPipe { Self::ClosedPipe } else { Self::new(error.to_string()) }
@@ -100,5 +112,5 @@ impl From<std::io::Error> for Problem {
 
 /// Wraps `text` at spaces and preserves its existing line breaks.
 fn lines(text: &str) -> String {
-    text.lines().flat_map(|line| wrapped(line, COLUMNS)).collect::<Vec<_>>().join("\n")
+    shown(text).lines().flat_map(|line| wrapped(line, COLUMNS)).collect::<Vec<_>>().join("\n")
 }

@@ -7,6 +7,7 @@ use tribunal::live::Recorded;
 use tribunal::live::replay::{self, SessionError, SessionFile};
 use tribunal::trace::PROGRAM;
 use tribunal::trace::line::line;
+use tribunal_tui::files::{CommandPaths, OutputKind};
 
 use super::problem::Problem;
 use super::{ExitVerdict, output};
@@ -23,6 +24,7 @@ pub(crate) struct ReplaySession {
 
 impl ReplaySession {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
+        CommandPaths::reading([&self.session]).writing("--trace", &self.trace, OutputKind::Recording)?;
         let (session, replay::Replay { trace, difference }) = run(&self.session)?;
         if let Some(file) = &self.trace {
             trace.write(file).map_err(|error| Problem::new(error.to_string()))?;

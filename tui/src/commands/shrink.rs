@@ -14,7 +14,7 @@ use tribunal::scenario::Scenario;
 use tribunal::time::Duration;
 use tribunal::trial::shrink::{Goal, Size, shrink};
 use tribunal::trial::{self, Trial};
-use tribunal_tui::files::{quoted, replace};
+use tribunal_tui::files::{CommandPaths, OutputKind, quoted, replace};
 
 use super::explore::note_interrupts;
 use super::problem::Problem;
@@ -52,6 +52,7 @@ pub(crate) struct Shrink {
 
 impl Shrink {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
+        CommandPaths::reading([&self.scenario]).writing("--output", &self.output, OutputKind::Text)?;
         let scenario = self.changes.apply(find(&self.scenario)?)?;
         let seed = self.seed.unwrap_or(scenario.seed);
         let goal = self.goal(&scenario, seed)?;

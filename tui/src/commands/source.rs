@@ -16,7 +16,7 @@ use tribunal_tui::screen::position::find_step;
 use tribunal_tui::stories::suggestion;
 
 use super::problem::Problem;
-use super::replay;
+use super::{output, replay};
 
 /// A scenario and the command-line options that modify it.
 #[derive(Args, Debug, Clone)]
@@ -243,24 +243,24 @@ pub(crate) fn read_trace(path: &Path) -> Result<Trace, Problem> {
     if is_session_file(path) {
         let (_, replay) = replay::run(path)?;
         if let Some(step) = replay.difference {
-            eprintln!(
+            output::note(&format!(
                 "{}: from step {} onward, the replay differs from the recorded session, because this version handles the same \
                  requests differently (`tribunal replay` shows the first difference)",
                 path.display(),
                 step.0
-            );
+            ));
         }
         return Ok(replay.trace);
     }
     let trace = built_in(path).map_or_else(|| Trace::read(path), |bytes| Trace::from_file_bytes(bytes, &path.to_string_lossy()));
     let trace = trace.map_err(|error| Problem::new(error.to_string()))?;
     if trace.written_by != PROGRAM {
-        eprintln!(
+        output::note(&format!(
             "{}: the trace was written by version {}, but this is version {PROGRAM}, so its scenario may now produce a \
              different run",
             path.display(),
             trace.written_by
-        );
+        ));
     }
     Ok(trace)
 }

@@ -13,6 +13,7 @@ use super::delays::IsrByPartition;
 use super::error::CommandError;
 use super::faults::ActiveFault;
 use super::members::StayingConsumer;
+use crate::files::CommandPaths;
 
 pub(super) struct PromptCluster {
     pub(super) live: Live,
@@ -30,6 +31,8 @@ pub(super) struct PromptCluster {
     pub(super) isr: IsrByPartition,
     /// The transactional producers, keyed by transactional ID.
     pub(super) transactional: BTreeMap<String, OpenProducer>,
+    /// The files of the command that runs the shell, which `save` must not overwrite.
+    pub(super) paths: CommandPaths,
     /// Set by Ctrl-C during a command, to interrupt any wait in `live`.
     interrupt: Arc<AtomicBool>,
 }
@@ -61,6 +64,7 @@ impl PromptCluster {
             consumers: Vec::new(),
             isr: IsrByPartition::new(),
             transactional: BTreeMap::new(),
+            paths: CommandPaths::default(),
             interrupt,
         }
     }

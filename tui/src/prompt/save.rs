@@ -12,6 +12,7 @@ use crate::files::replace;
 /// Saves the session and reports any guarantees that it violates.
 pub(super) fn save(cluster: &mut PromptCluster, file: &Path) -> Result<String, CommandError> {
     let name = file.display();
+    cluster.paths.check_unused("`save`", file).map_err(|error| CommandError::invalid(error.to_string()))?;
     if let Some(saved) = cluster.live.save_trace(file) {
         let is_whole = saved.map_err(CommandError::invalid)?;
         let note = if is_whole {

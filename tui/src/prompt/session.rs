@@ -60,6 +60,12 @@ impl PromptSession {
         Self { cluster: PromptCluster::of(live), input: None, continued: String::new() }
     }
 
+    /// Prevents `save` from overwriting the inputs and outputs of the command that runs this session.
+    #[doc(hidden)]
+    pub fn protect(&mut self, paths: crate::files::CommandPaths) {
+        self.cluster.paths = paths;
+    }
+
     /// Serves external clients until the I/O layer asks the simulation to return (see [`Live::serve`]).
     pub fn serve(&mut self) {
         self.cluster.live.serve();

@@ -139,7 +139,7 @@ fn the_last_values_of_a_topic_are_those_of_a_file() {
     assert!(status == Some(2) && said.contains(":1: missing value for `cup`"), "{said}");
     // `--record` must not overwrite a file that the command reads.
     let (status, said) = tribunal_test(&["--record", &file, "--", "cat", &file]);
-    assert!(status == Some(2) && said.contains("is an input of the test and would be overwritten"), "{said}");
+    assert!(status == Some(2) && said.contains("is an input of this command"), "{said}");
     drop(std::fs::remove_file(&file));
 }
 

@@ -179,3 +179,11 @@ fn a_topic_may_have_the_name_of_a_partition_of_another() {
         "orders-0 at offset 0\norders-0-0 at offset 0\norders-0-0 @0  b\nc1 read 1 record and reached the end\norders-0 @0  a\n";
     assert!(printed.contains(wanted) && printed.contains("\norders-0:0:1\nDeleted topic orders-0.\norders-0 @0  a\n"), "{printed}");
 }
+
+#[test]
+fn a_broker_that_is_still_shutting_down_restarts_after_its_shutdown() {
+    // Without a controller, the broker cannot hand over its partitions, so its shutdown does not complete.
+    let script = "topics create o --partitions 3\nwait 2s\ncrash k1\nstop b1\nrestart k1 b1\nwait 10s\nrestart b1\n";
+    let (_, printed) = super::files::Directory::new().run_with_input("shell", script);
+    assert!(printed.contains("b1: still shutting down") && printed.ends_with("b1: already up\n"), "{printed}");
+}

@@ -1,12 +1,15 @@
 //! The results file of `explore --results`. A search appends to the file as it runs and can resume from it after an interruption.
 //! `tribunal merge` reads these files.
 
-use std::fs::{File, OpenOptions};
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::fs::{File, TryLockError};
+use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
+use tribunal::encoding::decode;
 use tribunal::trial::batch::Batch;
+use tribunal_tui::files::replace;
 
+use super::combined::{CombinedRuns, can_add};
 use super::results::{Head, line_of, read_line};
 use crate::commands::problem::Problem;
 use crate::commands::stopwatch::Stopwatch;
@@ -30,27 +33,39 @@ pub(crate) struct ResultsFile {
 
 impl ResultsFile {
     /// Creates the file, or opens it for appending if it contains results of the same search. Resuming matters because a machine
-    /// can be preempted at any time.
+    /// can be preempted at any time. The file stays locked until the process exits, so that a second search cannot write to it.
     pub(crate) fn open(path: &Path, head: &Head) -> Result<Self, Problem> {
         let name = path.display();
-        let cannot = |error: std::io::Error| Problem::new(format!("cannot write {name}: {error}"));
-        let mut former = Batch::default();
-        let is_there = path.metadata().is_ok_and(|facts| !facts.is_file() || facts.len() > 0);
-        let mut file = OpenOptions::new().create(true).append(true).open(path).map_err(cannot)?;
-        if is_there {
-            let read = read(path)?;
+        let cannot = |error: io::Error| Problem::new(format!("cannot write {name}: {error}"));
+        // A pipe or a device has no earlier results, and reading from it could block forever.
+        let is_regular = path.is_file() || !path.exists();
+        let mut file = File::options().read(is_regular).write(true).create(true).truncate(false).open(path).map_err(cannot)?;
+        // Some network file systems do not support locks, and a search must still work there.
+        if is_regular && matches!(file.try_lock(), Err(TryLockError::WouldBlock)) {
+            let help = "wait for that search to finish, or give each search a separate file and combine them with `tribunal merge`";
+            return Err(Problem::with_help(format!("another search is writing to {name}"), help));
+        }
+        let mut former = CombinedRuns::default();
+        if is_regular && file.metadata().map_err(cannot)?.len() > 0 {
+            let read = read_from(&file, path, &mut former)?;
             if !read.head.is_like(head) || read.head.shard != head.shard {
                 let help = "choose a different file, or delete the existing file";
                 return Err(Problem::with_help(format!("{name} contains the results of a different search"), help));
             }
-            // Discard a partially written last line.
-            file.set_len(read.whole).map_err(cannot)?;
-            former = read.batch;
+            // The totals need room for the runs that this search adds.
+            if !can_add(&former.batch, &former.batch) {
+                return Err(Problem::new(format!("{name} is damaged: its counts are too large")));
+            }
+            if read.is_utf16 {
+                let text = file.rewind().and_then(|()| io::read_to_string(decode(file)?)).map_err(cannot)?;
+                return replace(path, &text).map_err(cannot).and_then(|()| Self::open(path, head));
+            }
+            end_last_line(&mut file, &read).map_err(cannot)?;
         } else {
             let line = serde_json::to_string(head).map_err(|error| Problem::new(error.to_string()))?;
-            writeln!(file, "{line}").map_err(cannot)?;
+            file.write_all(format!("{line}\n").as_bytes()).map_err(cannot)?;
         }
-        Ok(Self { path: path.to_owned(), file, former, waiting: Batch::default(), since: Stopwatch::start() })
+        Ok(Self { path: path.to_owned(), file, former: former.batch, waiting: Batch::default(), since: Stopwatch::start() })
     }
 
     pub(crate) fn take_former(&mut self) -> Batch {
@@ -74,58 +89,66 @@ impl ResultsFile {
     }
 }
 
-/// The contents of a results file.
-pub(crate) struct ReadResults {
-    pub(crate) head: Head,
-    pub(crate) batch: Batch,
-    /// The ranges of seeds that were planned, across all shards.
-    pub(crate) ranges: Vec<[u64; 2]>,
-    /// The total length of the file's complete lines, in bytes.
-    whole: u64,
-    pub(crate) notes: Vec<String>,
+/// Positions a UTF-8 file at the start of a new line after its last complete line.
+fn end_last_line(file: &mut File, read: &ReadResults) -> io::Result<()> {
+    file.set_len(file.metadata()?.len().saturating_sub(read.incomplete_bytes))?;
+    let mut last = [0];
+    file.seek(SeekFrom::End(-1))?;
+    file.read_exact(&mut last)?;
+    if last == *b"\n" { Ok(()) } else { file.write_all(b"\n") }
 }
 
-pub(crate) fn read(path: &Path) -> Result<ReadResults, Problem> {
+/// The properties of a results file, apart from its runs.
+pub(crate) struct ReadResults {
+    pub(crate) head: Head,
+    pub(crate) has_runs: bool,
+    /// The length of the last line if the search was stopped while writing that line, and zero otherwise.
+    pub(crate) incomplete_bytes: u64,
+    is_utf16: bool,
+}
+
+/// Reads a results file and adds its runs to `runs`.
+pub(crate) fn read(path: &Path, runs: &mut CombinedRuns) -> Result<ReadResults, Problem> {
+    let file = File::open(path).map_err(|error| Problem::new(format!("cannot read {}: {error}", path.display())))?;
+    read_from(&file, path, runs)
+}
+
+fn read_from(file: &File, path: &Path, runs: &mut CombinedRuns) -> Result<ReadResults, Problem> {
     let name = path.display();
-    let cannot = |error: std::io::Error| Problem::new(format!("cannot read {name}: {error}"));
-    let mut input = BufReader::new(File::open(path).map_err(cannot)?);
-    let mut line = Vec::new();
-    let mut next = |line: &mut Vec<u8>| {
+    let cannot = |error: io::Error| Problem::new(format!("cannot read {name}: {error}"));
+    let other_kind = || {
+        let help = "create a results file with `tribunal explore SCENARIO --results FILE`";
+        Problem::with_help(format!("{name} is not a results file"), help)
+    };
+    let input = decode(file).map_err(cannot)?;
+    let is_utf16 = input.is_utf16();
+    let (mut input, mut line) = (BufReader::new(input), Vec::new());
+    let mut read: Option<ReadResults> = None;
+    for number in 1_u64.. {
         line.clear();
-        input.by_ref().take(LINE_MAX).read_until(b'\n', line).map_err(cannot)
-    };
-    let mut whole = next(&mut line)? as u64;
-    let head: Head = serde_json::from_slice(&line).map_err(|_| {
-        Problem::with_help(
-            format!("{name} is not a results file"),
-            "create a results file with `tribunal explore SCENARIO --results FILE`",
-        )
-    })?;
-    let mut read = ReadResults {
-        ranges: head.seeds.into_iter().filter(|[from, to]| from < to).collect(),
-        head,
-        batch: Batch::default(),
-        whole,
-        notes: Vec::new(),
-    };
-    for number in 2.. {
-        let length = next(&mut line)? as u64;
-        if length == 0 {
-            break;
-        }
-        if !line.ends_with(b"\n") {
-            read.notes.push(format!("the last line of {name} is incomplete, because the search was stopped during a write"));
-            break;
-        }
+        let length = input.by_ref().take(LINE_MAX).read_until(b'\n', &mut line).map_err(cannot)? as u64;
+        let damaged = |why: String| Problem::new(format!("line {number} of {name} is damaged: {why}"));
         let text = String::from_utf8_lossy(&line);
-        let runs =
-            read_line(text.trim_end()).map_err(|error| Problem::new(format!("line {number} of {name} is corrupt: {error}")))?;
-        if !runs.done.is_disjoint(&read.batch.done) {
-            return Err(Problem::new(format!("line {number} of {name} repeats runs from an earlier line")));
+        match (&mut read, text.trim()) {
+            _ if length == 0 => break,
+            (_, "") => {}
+            (None, text) => {
+                let head: Head = serde_json::from_str(text).map_err(|_| other_kind())?;
+                let [index, of] = head.shard;
+                if index >= of {
+                    return Err(damaged(format!("there is no shard {index}/{of}")));
+                }
+                read = Some(ReadResults { head, has_runs: false, incomplete_bytes: 0, is_utf16 });
+            }
+            (Some(read), text) => match read_line(text) {
+                Ok(batch) => {
+                    read.has_runs |= batch.seeds > 0;
+                    runs.add(batch).map_err(damaged)?;
+                }
+                Err(_) if !line.ends_with(b"\n") && length < LINE_MAX => read.incomplete_bytes = length,
+                Err(why) => return Err(damaged(why)),
+            },
         }
-        read.batch.add(&runs);
-        whole += length;
     }
-    read.whole = whole;
-    Ok(read)
+    read.ok_or_else(other_kind)
 }

@@ -1,8 +1,9 @@
 //! `tribunal explore` runs a scenario with many seeds on all cores and prints each distinct failure.
 //!
 //! `report` formats the results as text. `results` formats them as JSON, including the lines of the files that `tribunal merge`
-//! combines. `file` writes and resumes those files.
+//! combines. `file` writes and resumes those files, and `combined` adds up their lines.
 
+pub(crate) mod combined;
 pub(crate) mod file;
 pub(crate) mod report;
 pub(crate) mod results;
@@ -20,7 +21,7 @@ use tribunal::event::counted;
 use tribunal::scenario::Scenario;
 use tribunal::trial::batch::Failure;
 use tribunal::trial::explore::{Plan, Shard};
-use tribunal_tui::files::{quoted, replace};
+use tribunal_tui::files::{CommandPaths, OutputKind, quoted, replace};
 
 use self::file::ResultsFile;
 use self::report::{Repeat, Report};
@@ -74,6 +75,8 @@ pub(crate) struct Explore {
 
 impl Explore {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
+        let paths = CommandPaths::reading([&self.scenario]).writing("--results", &self.results, OutputKind::Appended)?;
+        let paths = paths.writing_into(self.shrink.as_deref())?;
         let scenario = self.changes.apply(find(&self.scenario)?)?;
         let jobs = self.jobs.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, std::num::NonZero::get)).max(1);
         let seeds = self.seeds.clone().unwrap_or(0..if self.time.is_some() { SEEDS_MAX } else { 100 });
@@ -104,11 +107,13 @@ impl Explore {
             let is_over = is_late
                 || (self.until_failure && batch.failed > 0)
                 || is_interrupted.load(Ordering::SeqCst)
+                || output::is_closed()
                 || written.is_err()
                 || saved.is_err();
             if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
         written?;
+        let is_cut_short = output::is_closed() && former.seeds + batch.seeds < plan.count();
         saved = saved.and_then(|()| file.as_mut().map_or(Ok(()), ResultsFile::finish));
         let wall = started.elapsed();
         bar.clear();
@@ -127,13 +132,14 @@ impl Explore {
         }
         // Report a failure to save the results only after printing them, so that a full disk does not suppress the output.
         saved?;
+        if is_cut_short {
+            return output::cut_short(!batch.failures.is_empty());
+        }
         if let Some(folder) = &self.shrink {
             let mut numbers: BTreeMap<&str, u32> = BTreeMap::new();
             for kind in batch.kinds() {
                 let number = numbers.entry(kind.shortest.check).or_insert(0);
-                *number += 1;
-                let ending = if *number > 1 { format!("-{number}") } else { String::new() };
-                let file = folder.join(format!("{}{ending}.toml", kind.shortest.check));
+                let file = next_file(&paths, folder, kind.shortest.check, number);
                 let line = write_small(&scenario, kind.shortest, &file)?;
                 line.filter(|_| !self.json).map_or(Ok(()), |line| output::line(&line))?;
             }
@@ -142,8 +148,8 @@ impl Explore {
     }
 
     fn head(&self, scenario: &Scenario, plan: &Plan, repeat: &Repeat) -> Head {
-        // A search that is allowed to stop early has no planned range, so `merge` never reports its seeds as missing.
-        let has_end = self.time.is_none() && !self.until_failure;
+        // A search with a time limit has no planned range, so `merge` can report only whole shards as missing.
+        let has_end = self.time.is_none();
         Head {
             explore: scenario.name.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -152,6 +158,18 @@ impl Explore {
             text: scenario.text.clone(),
             seeds: has_end.then_some([plan.seeds.start, plan.seeds.end]),
             shard: [plan.shard.index, plan.shard.of],
+        }
+    }
+}
+
+/// Returns the path for the next shrunk scenario of a check, such as `converges.toml` or `converges-2.toml`. `number` counts the
+/// names that have been tried. The names of the command's own files are skipped.
+fn next_file(paths: &CommandPaths, folder: &Path, check: &str, number: &mut u32) -> PathBuf {
+    loop {
+        *number += 1;
+        let file = folder.join(if *number > 1 { format!("{check}-{number}.toml") } else { format!("{check}.toml") });
+        if paths.check_unused("--shrink", &file).is_ok() {
+            return file;
         }
     }
 }

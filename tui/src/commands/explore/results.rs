@@ -16,6 +16,7 @@ use tribunal::trial::batch::{Batch, COUNTS, Failure, FailureKind, Loss, Repeats,
 
 use super::report::Repeat;
 use crate::commands::json::of_counts;
+use crate::commands::output::in_line;
 
 /// The first line of a results file, which describes the search.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,7 +30,7 @@ pub(crate) struct Head {
     pub(crate) scenario: String,
     pub(crate) arguments: String,
     pub(crate) text: String,
-    /// The half-open range of seeds, or `None` if the search can stop early.
+    /// The half-open range of seeds, or `None` if the search has a time limit.
     pub(crate) seeds: Option<[u64; 2]>,
     /// The zero-based shard index and the total number of shards.
     pub(crate) shard: [u64; 2],
@@ -37,7 +38,7 @@ pub(crate) struct Head {
 
 impl Head {
     pub(crate) fn repeat(&self) -> Repeat {
-        Repeat { scenario: self.scenario.clone(), arguments: self.arguments.clone() }
+        Repeat { scenario: in_line(&self.scenario).into_owned(), arguments: in_line(&self.arguments).into_owned() }
     }
 
     /// Returns whether two files belong to the same search. The scenario paths and descriptions in the two files may differ.
@@ -186,7 +187,7 @@ pub(crate) fn read_line(text: &str) -> Result<Batch, String> {
     for (seed, check, detail, events) in line.failures {
         let names = CLAIMS.iter().map(|claim| claim.name).chain([COUNTS]);
         let check = names.into_iter().find(|name| *name == check).ok_or_else(|| format!("unknown check `{check}`"))?;
-        let failure = Failure { seed, check, detail };
+        let failure = Failure { seed, check, detail: in_line(&detail).into_owned() };
         match kinds.next().flatten() {
             Some(kind) => batch.add_failure(failure, kind.into()),
             None => batch.failures.push(failure),
@@ -198,6 +199,8 @@ pub(crate) fn read_line(text: &str) -> Result<Batch, String> {
     batch.waits = line.waits.into_iter().map(|(seed, us, detail)| Wait { seed, length: Duration(us), detail }).collect();
     batch.repeats = line.repeats.into_iter().map(|(seed, stored, read)| Repeats { seed, stored, read }).collect();
     batch.refusing = line.refusing;
+    let details = batch.losses.iter_mut().map(|loss| &mut loss.detail).chain(batch.waits.iter_mut().map(|wait| &mut wait.detail));
+    details.for_each(|detail| *detail = in_line(detail).into_owned());
     for (story, first, runs) in line.known {
         let fault = KafkaFault::ALL.iter().find(|fault| fault.story() == story);
         batch.known.insert(*fault.ok_or_else(|| format!("unknown Kafka bug `{story}`"))?, (first, runs));

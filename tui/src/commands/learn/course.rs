@@ -40,7 +40,7 @@ impl StudentCourse {
         let (progress, unreadable) = match CourseProgress::read(&folder) {
             Ok(progress) => (progress, None),
             Err(error) => {
-                eprintln!("{}; progress will not be saved until you move or delete that file", output::shown(&error.to_string()));
+                output::note(&format!("{error}; progress will not be saved until you move or delete that file"));
                 (CourseProgress::default(), Some(error))
             }
         };
@@ -230,7 +230,7 @@ impl StudentCourse {
             let file = self.folder.join(exercise.file());
             // Print a notice first, because regrading every exercise that depends on `shop.toml` takes many simulation runs.
             if exercise.shop.is_some() && !std::mem::replace(&mut is_told, true) {
-                eprintln!("{} has changed; regrading the shop exercises", file.display());
+                output::note(&format!("{} has changed; regrading the shop exercises", file.display()));
             }
             // If an answer can no longer be parsed, it fails. A Rust answer keeps its previous result if no compiler is available.
             let is_gradable = exercise.rust.is_none() || rust::is_available();

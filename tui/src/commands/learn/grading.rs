@@ -26,7 +26,7 @@ pub(super) fn grade_all(folder: &Path, is_csv: bool) -> Result<ExitVerdict, Prob
     }
     if !left_out.is_empty() {
         let names: Vec<_> = left_out.iter().map(|file| file.strip_prefix(folder).unwrap_or(file).display().to_string()).collect();
-        eprintln!("skipped files that are not receipts: {}", output::in_line(&names.join(", ")));
+        output::note(&format!("skipped files that are not receipts: {}", output::in_line(&names.join(", "))));
     }
     if is_csv {
         let ids: Vec<_> = columns(None).iter().map(|exercise| exercise.id).collect();
@@ -53,7 +53,7 @@ pub(super) fn grade_all(folder: &Path, is_csv: bool) -> Result<ExitVerdict, Prob
                     failed = student.print(is_csv);
                 }
                 Some(Err(error)) => {
-                    eprintln!("{}", output::shown(&error));
+                    output::note(&error);
                     verdict = ExitVerdict::NotMet;
                 }
                 None => {}
@@ -141,7 +141,10 @@ impl Student {
     fn print(&self, is_csv: bool) -> Result<(), Problem> {
         let Self { name, receipt, exercises, states } = self;
         if states.contains(&"ungraded") {
-            eprintln!("{}: Rust answers were not graded because the compiler `rustc` was not found", output::shown(name));
+            output::note(&format!(
+                "{}: Rust answers were not graded because the compiler `rustc` was not found",
+                output::shown(name)
+            ));
         }
         let passed = states.iter().filter(|state| **state == "passed").count();
         let salt = receipt.salt.as_deref().unwrap_or_default();

@@ -46,6 +46,9 @@ impl Museum {
         }
         let mut exhibits = Vec::new();
         for (name, text) in selected {
+            if output::is_closed() {
+                return output::cut_short(!exhibits.iter().all(Exhibit::behaves));
+            }
             let exhibit = Exhibit::run(name, text, self.seeds.as_ref())?;
             match (self.json, is_one) {
                 (true, _) => {}

@@ -1,5 +1,6 @@
 //! `tribunal run` runs a scenario and reports what happened.
 
+mod outputs;
 mod printer;
 mod report;
 
@@ -22,7 +23,7 @@ use printer::Printer;
 use report::{Events, Report};
 
 /// Run a scenario and report what happened.
-#[derive(Args, Debug)]
+#[derive(Args, Clone, Debug)]
 pub(crate) struct Run {
     #[command(flatten)]
     options: ScenarioOptions,
@@ -59,7 +60,8 @@ pub(crate) struct Run {
     /// Treat warnings as failures.
     #[arg(long)]
     strict: bool,
-    /// Also run each of the scenario's alternatives (`[[rules]]`).
+    /// Also run each of the scenario's alternatives (`[[rules]]`). The output files of an alternative have its number in their
+    /// names, as in run-1.trace.
     #[arg(long)]
     rules: bool,
 }
@@ -90,11 +92,12 @@ impl From<HostChoice> for HostKind {
 impl Run {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let scenario = self.options.read()?;
+        self.check_paths(&scenario)?;
         let mut verdict = self.one(&scenario)?;
         if self.rules {
-            for rule in &scenario.rules {
+            for (index, rule) in scenario.rules.iter().enumerate() {
                 let under_rule = scenario.with_settings(&rule.set)?;
-                if self.one(&under_rule)? == ExitVerdict::NotMet {
+                if self.for_alternative(index).one(&under_rule)? == ExitVerdict::NotMet {
                     verdict = ExitVerdict::NotMet;
                 }
             }
@@ -161,7 +164,7 @@ fn available(host: HostChoice) -> HostKind {
     match HostKind::from(host).available() {
         Ok(host) => host,
         Err(why) => {
-            eprintln!("{why}");
+            output::note(why);
             HostKind::Plain
         }
     }

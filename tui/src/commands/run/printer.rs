@@ -72,13 +72,10 @@ impl Printer {
 fn write(color: Color, rows: &[String]) -> Result<(), Problem> {
     // `anstream` removes the colors if the output is not a terminal or if NO_COLOR is set.
     let mut out = anstream::stdout().lock();
-    for row in rows {
-        match color.ansi_code() {
-            Some(code) => writeln!(out, "{code}{row}\x1b[0m")?,
-            None => writeln!(out, "{row}")?,
-        }
-    }
-    Ok(())
+    output::written(rows.iter().try_for_each(|row| match color.ansi_code() {
+        Some(code) => writeln!(out, "{code}{row}\x1b[0m"),
+        None => writeln!(out, "{row}"),
+    }))
 }
 
 /// Breaks a line between words. A word that is longer than the width is left for the terminal to break.

@@ -118,7 +118,8 @@ impl Report<'_> {
         let scenario = self.scenario;
         let alternative = scenario.rule().map(|rule| format!(" (alternative `{}`)", rule.name)).unwrap_or_default();
         let colon = if scenario.story.is_empty() { "" } else { ":" };
-        self.printer.text(Color::Plain, &format!("{}{alternative}{colon} {}", scenario.name, scenario.story))?;
+        let heading = format!("{}{alternative}{colon} {}", scenario.name, scenario.story).replace('\n', " ");
+        self.printer.text(Color::Plain, &heading)?;
         self.printer.text(Color::Faint, &setup(scenario, self.outcome.seed, explains_defaults))
     }
 
@@ -303,7 +304,7 @@ fn measurements(scenario: &Scenario, outcome: &Outcome) -> String {
     let counts: Vec<_> = expected.iter().map(|spec| format!("{} {}", spec.count, spec.actual(&outcome.counts))).collect();
     let counts = (!counts.is_empty()).then(|| format!("Measured: {}", counts.join(", ")));
     let idle = outcome.idle_times.iter().map(|idle| {
-        let (group, protocol, gaps) = (&idle.group, idle.rebalancing.word(), counted(idle.gaps, "period"));
+        let (group, protocol, gaps) = (output::in_line(&idle.group), idle.rebalancing.word(), counted(idle.gaps, "period"));
         let (total, longest) = (idle.total.0 / 1_000, idle.longest.0 / 1_000);
         format!(
             "Partitions of group {group} ({protocol}) had no owner for a total of {total} ms over {gaps}; the longest period \

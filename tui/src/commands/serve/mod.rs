@@ -22,6 +22,7 @@ use tribunal::time::Timestamp;
 use tribunal_serve::limits::HOST_KEYS;
 use tribunal_serve::security::MECHANISMS_KEY;
 use tribunal_serve::{AddressError, Advertised, Caller, Listen, OpenError, Opened};
+use tribunal_tui::files::{CommandPaths, OutputKind};
 use tribunal_tui::prompt::{AfterLine, PromptSession};
 
 use super::pair::thread::{LineEnd, start_both};
@@ -80,7 +81,9 @@ impl Serve {
         }
         let scenario = self.scenario.as_deref().map(source::find).transpose()?;
         let address = pair::single_address(&self.port, &self.advertise)?;
+        let paths = self.declare_outputs(self.shared_paths()?, scenario.as_ref())?;
         let (mut session, opened) = self.open(scenario.as_ref(), &address, tribunal_serve::now(), None)?;
+        session.protect(paths);
         let ended = self.attend(&mut session, &opened.caller, &[("", &opened)]);
         finish_recording(&mut session, self.session.as_deref())?;
         ended
@@ -89,11 +92,18 @@ impl Serve {
     fn serve_two(&self, pair: &[Scenario; 2]) -> Result<ExitVerdict, Problem> {
         let ([west, east], [west_address, east_address]) = (pair, pair::addresses(pair, &self.port, &self.advertise)?);
         let file_of = |cluster: &str| self.session.as_deref().map(|file| pair::file_of(file, cluster));
+        let of_cluster = |name: &str| Self { session: file_of(name), security: self.security.of_cluster(name), ..self.clone() };
+        let paths = self.shared_paths()?;
+        let paths =
+            pair.iter().try_fold(paths, |paths, scenario| of_cluster(&scenario.name).declare_outputs(paths, Some(scenario)))?;
         let now = tribunal_serve::now();
         let starts = [(west.clone(), west_address), (east.clone(), east_address)].map(|(scenario, address)| {
-            let options =
-                Self { session: file_of(&scenario.name), security: self.security.of_cluster(&scenario.name), ..self.clone() };
-            move |end: LineEnd| options.open(Some(&scenario), &address, now, Some(end))
+            let (options, paths) = (of_cluster(&scenario.name), paths.clone());
+            move |end: LineEnd| {
+                let (mut session, opened) = options.open(Some(&scenario), &address, now, Some(end))?;
+                session.protect(paths);
+                Ok((session, opened))
+            }
         });
         let clusters = start_both(pair, starts)?;
         let [west, east] = clusters.each_ref().map(|cluster| (format!("{}.", cluster.name), cluster.opened.clone()));
@@ -104,6 +114,17 @@ impl Serve {
             cluster.ask(move |session| finish_recording(session, file.as_deref()))??;
         }
         ended
+    }
+
+    /// Declares the files that do not belong to one cluster.
+    fn shared_paths(&self) -> Result<CommandPaths, Problem> {
+        let socket = self.control.iter().filter(|address| address.parse::<u16>().is_err());
+        Ok(CommandPaths::reading(self.scenario.iter().chain(&self.second)).writing("--control", socket, OutputKind::Managed)?)
+    }
+
+    /// Checks the output paths of one cluster and adds them to `paths`.
+    fn declare_outputs(&self, paths: CommandPaths, scenario: Option<&Scenario>) -> Result<CommandPaths, Problem> {
+        Ok(self.security.declare_outputs(paths, scenario)?.writing("--session", &self.session, OutputKind::Recording)?)
     }
 
     /// Starts a cluster and opens its brokers' ports. `line` is the link to the other cluster, if there are two clusters.
@@ -233,7 +254,7 @@ fn finish_recording(session: &mut PromptSession, file: Option<&Path>) -> Result<
 
 /// Prints the pending notes. With two clusters, `label` identifies the cluster.
 fn print_notes(caller: &Caller, label: &str) -> Result<(), Problem> {
-    caller.take_notes().iter().try_for_each(|note| output::line(&format!("{label}note: {note}")))
+    caller.take_notes().iter().try_for_each(|note| output::line(&format!("{label}note: {}", output::in_line(note))))
 }
 
 /// Returns the scenario's configuration keys that have no effect on external clients.

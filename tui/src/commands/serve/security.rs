@@ -1,12 +1,14 @@
 //! The options of `tribunal serve` for users, passwords and TLS. No option takes a password, because other users could read it in
 //! the process list.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use tribunal::live::ClusterText;
 use tribunal::scenario::{Scenario, is_user_name};
 use tribunal_serve::security::{Protected, Protection, Protocol, UserFiles};
+use tribunal_tui::files::{CommandPaths, OutputKind};
 
 use crate::commands::output;
 use crate::commands::problem::Problem;
@@ -53,6 +55,18 @@ impl SecurityOptions {
     pub(super) fn of_cluster(&self, name: &str) -> Self {
         let own = |folder: &Option<PathBuf>| folder.as_ref().map(|folder| folder.join(name));
         Self { tls: own(&self.tls), passwords: own(&self.passwords), ..self.clone() }
+    }
+
+    /// Adds the credential files and client configurations to `paths`.
+    pub(super) fn declare_outputs(&self, paths: CommandPaths, scenario: Option<&Scenario>) -> Result<CommandPaths, Problem> {
+        let Some(folder) = self.tls.as_ref().or(self.passwords.as_ref()) else { return Ok(paths) };
+        let users = users_of(scenario).into_iter().chain(self.user.iter().map(String::as_str)).map(Some);
+        let files = users.chain([None]).flat_map(|user| {
+            let UserFiles { authority, password, certificate, key, keystore, properties, conf } = UserFiles::of(folder, user);
+            [authority, password, certificate, key, keystore, properties, conf]
+        });
+        let option = if self.tls.is_some() { "--tls" } else { "--passwords" };
+        Ok(paths.writing(option, files.collect::<BTreeSet<_>>(), OutputKind::Managed)?)
     }
 
     /// Adds the users given with `--user` to the cluster, and returns the cluster with the security settings of its ports. Returns

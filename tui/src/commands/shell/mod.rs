@@ -26,6 +26,7 @@ pub(crate) struct Shell {
 impl Shell {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let mut session = PromptSession::new(self.seed);
+        session.protect(tribunal_tui::files::CommandPaths::reading(None::<&str>));
         let mut input = ShellInput::open()?;
         let is_terminal = input.is_terminal();
         if is_terminal {

@@ -4,6 +4,7 @@
 mod answers;
 mod expected;
 mod foreground;
+mod outputs;
 mod process;
 mod two;
 mod user;
@@ -12,7 +13,7 @@ mod verdict;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::time::Duration as Wait;
@@ -218,7 +219,7 @@ impl Test {
         }
         let scenario = self.scenario.as_deref().map(source::find).transpose()?;
         let address = pair::single_address(&self.port, &self.advertise)?;
-        self.keep_files()?;
+        self.check_paths(std::slice::from_ref(self))?;
         let wanted = self.expect.iter().map(LastValues::open).collect::<Result<Vec<_>, _>>()?;
         self.repeat(|round, interrupt| self.run((scenario.as_ref(), &wanted), &address, round, interrupt))
     }
@@ -238,6 +239,9 @@ impl Test {
             if interrupt.load(Ordering::Relaxed) {
                 break;
             }
+            if output::is_closed() && !is_last {
+                return output::cut_short(!failed.is_empty());
+            }
         }
         if self.repeat > 1 && !self.json {
             let seeds: Vec<String> = failed.iter().take(10).map(u64::to_string).collect();
@@ -245,22 +249,6 @@ impl Test {
             output::line(&format!("\n{} of {} failed{named}", failed.len(), counted(runs, "run")))?;
         }
         Ok(if failed.is_empty() { ExitVerdict::Met } else { ExitVerdict::NotMet })
-    }
-
-    /// Returns an error if an output file would overwrite a file that the test reads.
-    fn keep_files(&self) -> Result<(), Problem> {
-        let read = self.command.iter().chain(&self.scenario).chain(&self.second).map(Path::new);
-        let read: Vec<PathBuf> = read.filter_map(|file| file.canonicalize().ok()).collect();
-        for file in self.record.iter().chain(&self.session) {
-            if file.canonicalize().is_ok_and(|file| read.contains(&file)) {
-                let message = format!("{} is an input of the test and would be overwritten", file.display());
-                return Err(Problem::with_help(message, "choose a different file for --record or --session"));
-            }
-        }
-        if self.record.is_some() && self.record == self.session {
-            return Err(Problem::new("--record and --session must use different files"));
-        }
-        Ok(())
     }
 
     /// Runs the application once. Returns whether the test passed.

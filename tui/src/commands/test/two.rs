@@ -50,8 +50,8 @@ impl TwoTests {
             Test { record: own(&whole.record), session: own(&whole.session), ..nothing.clone() }
         });
         let across = share_options(whole, &pair, &mut tests)?;
+        whole.check_paths(&tests)?;
         let part = |test: Test, scenario: &Scenario, address| -> Result<Arc<Part>, Problem> {
-            test.keep_files()?;
             let wanted = test.expect.iter().map(LastValues::open).collect::<Result<_, _>>()?;
             Ok(Arc::new(Part { test, scenario: scenario.clone(), address, wanted }))
         };

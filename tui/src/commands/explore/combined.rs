@@ -1,0 +1,69 @@
+//! Adds up the lines of results files, which may overlap or be damaged.
+
+use std::collections::BTreeSet;
+
+use tribunal::trial::batch::Batch;
+
+/// The runs from any number of lines. Each seed counts once.
+#[derive(Default)]
+pub(crate) struct CombinedRuns {
+    pub(crate) batch: Batch,
+    /// The number of runs that were ignored because an earlier line has the same seed.
+    pub(crate) repeated: u64,
+    /// The number of runs that are missing from the totals, such as the number of events. A line stores only the sum over its runs,
+    /// so that sum cannot be used if some of the line's runs have already been counted.
+    pub(crate) without_totals: u64,
+    failed: BTreeSet<u64>,
+}
+
+impl CombinedRuns {
+    /// Adds the runs of one line. Returns an error if a total would overflow, which no real search can cause.
+    pub(crate) fn add(&mut self, mut line: Batch) -> Result<(), String> {
+        let repeated: BTreeSet<u64> = line.done.intersection(&self.batch.done).copied().collect();
+        if !repeated.is_empty() {
+            line = self.without(line, &repeated);
+            self.repeated += repeated.len() as u64;
+            self.without_totals += line.seeds;
+        }
+        if !can_add(&self.batch, &line) {
+            return Err("its counts are too large".to_owned());
+        }
+        self.failed.extend(line.failures.iter().map(|failure| failure.seed));
+        self.batch.add(&line);
+        self.batch.failed = self.failed.len() as u64;
+        Ok(())
+    }
+
+    /// Removes the `repeated` seeds and the totals from a line.
+    fn without(&self, mut line: Batch, repeated: &BTreeSet<u64>) -> Batch {
+        let is_new = |seed: &u64| !repeated.contains(seed);
+        line.done.retain(is_new);
+        line.seeds = line.done.len() as u64;
+        line.losses.retain(|loss| is_new(&loss.seed));
+        line.refusing.retain(is_new);
+        line.repeats.retain(|repeats| is_new(&repeats.seed));
+        line.waits.retain(|wait| is_new(&wait.seed));
+        // Two builds can disagree about a seed, and a passed run must not hide a failed one.
+        line.failures.retain(|failure| !self.failed.contains(&failure.seed));
+        line.failure_kinds.retain(|(seed, _), _| !self.failed.contains(seed));
+        // Only the first seed of each of these counts is known, so that seed alone is counted.
+        line.marks.retain(|_, (first, _)| is_new(first));
+        line.known.retain(|_, (first, _)| is_new(first));
+        line.marks.values_mut().chain(line.known.values_mut()).for_each(|(_, runs)| *runs = 1);
+        (line.events, line.turns, line.counts, line.spared) = Default::default();
+        line
+    }
+}
+
+/// Returns whether the sum of two batches can be computed and reported without an overflow.
+pub(super) fn can_add(one: &Batch, other: &Batch) -> bool {
+    let totals = |batch: &Batch| {
+        let counts = batch.counts.iter().map(|(_, count)| count);
+        [batch.events, batch.turns, batch.spared.disks, batch.spared.runs].into_iter().chain(counts).collect::<Vec<_>>()
+    };
+    let marks = other.marks.iter().filter_map(|(mark, (_, runs))| Some((one.marks.get(mark)?.1, *runs)));
+    let known = other.known.iter().filter_map(|(fault, (_, runs))| Some((one.known.get(fault)?.1, *runs)));
+    let repeats = other.repeats.iter().map(|repeats| (repeats.stored, repeats.read));
+    let mut pairs = totals(one).into_iter().zip(totals(other)).chain(marks).chain(known).chain(repeats);
+    pairs.all(|(left, right)| left.checked_add(right).is_some())
+}

@@ -1,0 +1,97 @@
+//! `tribunal merge` combines the results of searches that ran separately.
+
+mod missing;
+
+use std::path::PathBuf;
+
+use clap::Args;
+use serde_json::json;
+use tribunal::event::counted;
+
+use super::explore::combined::CombinedRuns;
+use super::explore::file::{ReadResults, read};
+use super::explore::report::Report;
+use super::explore::results::{of_batch, of_failure};
+use super::problem::Problem;
+use super::{ExitVerdict, output};
+use missing::missing_runs;
+
+/// Combine the files written by `explore --results` on one or more machines, and report each kind of failure and any missing shards
+/// or seeds.
+#[derive(Args, Debug)]
+pub(crate) struct Merge {
+    /// The results files to combine.
+    #[arg(required = true)]
+    files: Vec<PathBuf>,
+    /// Print every coverage point with the number of runs that reached it.
+    #[arg(long = "coverage", alias = "marks")]
+    marks: bool,
+    /// Print the results as a JSON object.
+    #[arg(long)]
+    json: bool,
+}
+
+impl Merge {
+    pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
+        let (mut runs, mut notes) = (CombinedRuns::default(), Vec::new());
+        let files = self.read_files(&mut runs, &mut notes)?;
+        let Some(ReadResults { head, .. }) = files.first() else {
+            return Err(Problem::new("none of the files contains results"));
+        };
+        let mut batch = runs.batch;
+        batch.sort();
+        let repeat = head.repeat();
+        let missing = missing_runs(&files, &batch.done);
+        if self.json {
+            let more = [
+                ("scenario", json!(head.explore)),
+                ("version", json!(head.version)),
+                ("failures", batch.failures.iter().map(|failure| of_failure(failure, &repeat)).collect()),
+                ("missing", json!(missing.seeds)),
+                ("missing_shards", missing.shards.iter().map(|shard| json!([shard.index, shard.of])).collect()),
+                ("notes", json!(notes)),
+            ];
+            output::line(&of_batch(&batch, &repeat, more).to_string())?;
+        } else {
+            let name = output::in_line(&head.explore);
+            Report { name: &name, repeat: &repeat, batch: &batch, rates: None, has_marks: self.marks }.print()?;
+            notes
+                .iter()
+                .chain(&missing.sentences())
+                .try_for_each(|note| output::line(&format!("\n! {}", output::in_line(note))))?;
+        }
+        // The command fails if any planned runs are missing, because their seeds have not been tested.
+        Ok(if batch.failures.is_empty() && missing.is_empty() && batch.seeds > 0 { ExitVerdict::Met } else { ExitVerdict::NotMet })
+    }
+
+    /// Adds the runs of all files to `runs`, and appends a note for each irregularity. Returns an error if the files belong to
+    /// different searches.
+    fn read_files(&self, runs: &mut CombinedRuns, notes: &mut Vec<String>) -> Result<Vec<ReadResults>, Problem> {
+        let mut files: Vec<ReadResults> = Vec::new();
+        for path in &self.files {
+            let (name, repeated_before) = (path.display(), runs.repeated);
+            let file = read(path, runs)?;
+            if let Some((first, first_path)) = files.first().zip(self.files.first())
+                && !file.head.is_like(&first.head)
+            {
+                let message = format!("{name} and {} contain the results of different searches", first_path.display());
+                return Err(Problem::with_help(message, "all files must use the same scenario, settings and version of Tribunal"));
+            }
+            if file.incomplete_bytes > 0 {
+                notes.push(format!("the last line of {name} is incomplete, because the search was stopped during a write"));
+            }
+            if runs.repeated > repeated_before {
+                let repeated = counted(runs.repeated - repeated_before, "run");
+                notes.push(format!("{name} repeats {repeated}, and each seed is counted only once"));
+            }
+            files.push(file);
+        }
+        if runs.without_totals > 0 {
+            notes.push(format!(
+                "the totals of events, counters and coverage points omit {}, which the files store only as a sum with repeated runs",
+                counted(runs.without_totals, "run")
+            ));
+        }
+        Ok(files)
+    }
+}

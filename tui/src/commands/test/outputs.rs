@@ -1,0 +1,24 @@
+//! The files that `tribunal test` reads and writes.
+
+use std::path::Path;
+
+use tribunal_tui::files::{CommandPaths, OutputKind};
+
+use super::Test;
+use crate::commands::problem::Problem;
+
+impl Test {
+    /// Checks the output paths in `clusters`, which holds the options of each cluster in this test.
+    pub(super) fn check_paths(&self, clusters: &[Self]) -> Result<(), Problem> {
+        // Any argument of the application may name a file that the application reads, also in the form `--config=FILE`.
+        let values = self.command.iter().filter_map(|word| word.split_once('=')).map(|(_, value)| Path::new(value));
+        let words = self.command.iter().chain(&self.scenario).chain(&self.second).map(Path::new);
+        let expected = self.expect.iter().map(|expect| expect.file.as_path());
+        let mut paths = CommandPaths::reading(words.chain(values).chain(expected));
+        for Self { record, session, .. } in clusters {
+            paths =
+                paths.writing("--record", record, OutputKind::Recording)?.writing("--session", session, OutputKind::Recording)?;
+        }
+        Ok(())
+    }
+}

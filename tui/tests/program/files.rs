@@ -1,0 +1,214 @@
+//! Tests that no command overwrites its own files, and that a closed output pipe does not hide a verdict.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::{Command, Output, Stdio};
+
+use tempfile::TempDir;
+
+pub(super) const TINY: &str = r#"name = "tiny"
+duration = "1s"
+cluster = { brokers = 1 }
+topics = [{ name = "o" }]
+producers = [{ id = "p1", topic = "o", send = [{ at = "0.5s", value = "1" }] }]
+"#;
+
+/// A scenario that fails, because it creates a duplicate and expects no violation of that check.
+const FAILING: &str = r#"name = "twice"
+duration = "6s"
+randomness = "none"
+cluster = { brokers = 1 }
+topics = [{ name = "o" }]
+producers = [{ id = "p1", topic = "o", config = { acks = "all" }, send = [{ at = "1s", value = "1" }] }]
+faults = [{ at = "0.5s", response = "Produce=drop" }]
+expect = { holds = ["no-duplicates"] }
+"#;
+
+/// A temporary working directory that contains `tiny.toml`.
+pub(super) struct Directory(TempDir);
+
+impl Directory {
+    pub(super) fn new() -> Self {
+        let directory = Self(TempDir::new().expect("a temporary directory"));
+        directory.write("tiny.toml", TINY);
+        directory
+    }
+
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    pub(super) fn write(&self, name: &str, contents: impl AsRef<[u8]>) {
+        fs::write(self.path(name), contents).expect("the directory is writable");
+    }
+
+    pub(super) fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).expect("the file is text")
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+        command.args(line.split(' ')).current_dir(&self.0).env("NO_COLOR", "1");
+        command
+    }
+
+    /// Runs a command line. Returns the exit status, and standard output followed by standard error.
+    pub(super) fn run(&self, line: &str) -> (i32, String) {
+        self.run_with_input(line, "quit\n")
+    }
+
+    pub(super) fn run_with_input(&self, line: &str, input: &str) -> (i32, String) {
+        self.write("input", input);
+        let input = fs::File::open(self.path("input")).expect("the file was written");
+        let Output { status, stdout, stderr } = self.command(line).stdin(input).output().expect("the program starts");
+        (status.code().expect("the program exits"), String::from_utf8([stdout, stderr].concat()).expect("the output is UTF-8"))
+    }
+
+    /// Checks that a command line is rejected with `message` before it prints anything else.
+    fn rejects(&self, line: &str, message: &str) {
+        let (status, printed) = self.run(line);
+        let printed = printed.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(status == 2 && printed.starts_with("error: ") && printed.contains(message), "{line}: {printed}");
+    }
+
+    /// Returns the exit status of a command line whose output goes to a pipe without a reader.
+    fn status_with_closed_pipe(&self, line: &str) -> Option<i32> {
+        let (reader, writer) = std::io::pipe().expect("a pipe");
+        drop(reader);
+        self.write("input", "status\n");
+        let input = fs::File::open(self.path("input")).expect("the file was written");
+        let errors = writer.try_clone().expect("a pipe");
+        self.command(line).stdin(input).stdout(writer).stderr(errors).status().expect("the program starts").code()
+    }
+}
+
+/// Every command that writes a file and reads `tiny.toml`, with `OUT` in place of the output path.
+const WRITERS: [&str; 10] = [
+    "run tiny.toml --trace OUT",
+    "run tiny.toml --metrics OUT",
+    "run tiny.toml --history OUT",
+    "export tiny.toml -o OUT",
+    "shrink tiny.toml -o OUT",
+    "explore tiny.toml --results OUT",
+    "replay tiny.toml --trace OUT",
+    "serve tiny.toml --port 0 --session OUT",
+    "test tiny.toml --record OUT -- true",
+    "test tiny.toml --session OUT -- true",
+];
+
+#[cfg(unix)]
+#[test]
+fn no_output_replaces_an_input_under_any_name() {
+    let directory = Directory::new();
+    std::os::unix::fs::symlink("tiny.toml", directory.path("symbolic")).expect("a symbolic link");
+    fs::hard_link(directory.path("tiny.toml"), directory.path("hard")).expect("a hard link");
+    fs::create_dir(directory.path("sub")).expect("a directory");
+    for line in WRITERS {
+        for name in ["tiny.toml", "./sub/../tiny.toml", "symbolic", "hard"] {
+            directory.rejects(&line.replace("OUT", name), "is an input of this command");
+        }
+    }
+    directory.rejects("test --expect o=tiny.toml --record hard -- true", "is an input of this command");
+    directory.rejects("test --record hard -- true --config=tiny.toml", "is an input of this command");
+    directory.rejects("serve --port 0 --session input", "is the standard input of this command");
+    let (_, printed) = directory.run_with_input("serve tiny.toml --port 0", "save hard\nquit\n");
+    assert!(printed.contains("`save` would overwrite hard"), "{printed}");
+    assert_eq!(directory.read("tiny.toml"), TINY);
+}
+
+#[cfg(unix)]
+#[test]
+fn no_output_replaces_another_output() {
+    let directory = Directory::new();
+    std::os::unix::fs::symlink("new", directory.path("dangling")).expect("a symbolic link");
+    for line in [
+        "run tiny.toml --trace new --history ./new",
+        "run tiny.toml --metrics new --history dangling",
+        "test --record new --session ./new -- true",
+        "serve --port 0 --control new --session new",
+        "serve --port 0 --user ann --passwords . --session ann.conf",
+    ] {
+        directory.rejects(line, "is also written by");
+    }
+    assert!(!directory.path("new").exists());
+    let report = fs::File::create(directory.path("report")).expect("a new file");
+    let status = directory.command("run tiny.toml --metrics report").stdout(report).stderr(Stdio::null()).status();
+    assert_eq!(status.expect("the program starts").code(), Some(2));
+    assert_eq!(directory.run("run tiny.toml --metrics /dev/null --history /dev/null").0, 0);
+}
+
+#[test]
+fn an_output_path_is_checked_before_the_work_starts() {
+    let directory = Directory::new();
+    directory.write("protected", "");
+    let mut permissions = fs::metadata(directory.path("protected")).expect("the file exists").permissions();
+    permissions.set_readonly(true);
+    fs::set_permissions(directory.path("protected"), permissions).expect("the file is ours");
+    for line in WRITERS {
+        for (name, why) in [("missing/file", "does not exist"), (".", "is a directory"), ("protected", "is read-only")] {
+            directory.rejects(&line.replace("OUT", name), why);
+        }
+    }
+    directory.rejects("explore tiny.toml --shrink tiny.toml/small", "cannot write tiny.toml/small");
+}
+
+#[test]
+fn each_alternative_has_its_own_output_files() {
+    let directory = Directory::new();
+    let rule = r#"rules = [{ name = "all", set = { "producer.p1.acks" = "all" }, violated = [] }]"#;
+    directory.write("rules.toml", format!("{TINY}{rule}"));
+    assert_eq!(directory.run("run rules.toml --rules --trace run.trace").0, 0);
+    let (_, printed) = directory.run("diff run.trace run-1.trace");
+    assert!(printed.contains("settings: none / producer.p1.acks=all"), "{printed}");
+}
+
+#[test]
+fn a_shrunk_scenario_does_not_replace_the_explored_one() {
+    let directory = Directory::new();
+    // Without its expectations, this exhibit fails the check after which the file is named.
+    let (_, exhibit) = tribunal::scenario::embedded("r6").expect("the exhibit is built in");
+    let (failing, _) = exhibit.split_once("[expect]").expect("the exhibit has expectations");
+    directory.write("acks-all-durable.toml", failing);
+    let (status, printed) = directory.run("explore acks-all-durable.toml --seeds 0..1 --shrink .");
+    assert!(status == 1 && directory.path("acks-all-durable-2.toml").exists(), "{printed}");
+    assert_eq!(directory.read("acks-all-durable.toml"), failing);
+}
+
+#[test]
+fn a_closed_pipe_gives_the_status_of_the_verdict_or_141() {
+    let directory = Directory::new();
+    directory.write("failing.toml", FAILING);
+    for (line, status) in [
+        ("run failing.toml --trace failing.trace", 1),
+        ("run failing.toml --json", 1),
+        ("run tiny.toml --all --trace tiny.trace --history tiny.edn", 0),
+        ("check failing.trace", 1),
+        ("diff tiny.trace failing.trace", 1),
+        ("explore failing.toml --seeds 0..2 --results failing.jsonl", 1),
+        ("merge failing.jsonl", 1),
+        ("explore tiny.toml --seeds 0..1000000 --json", 141),
+        ("verify tiny.toml --seeds 0..1", 0),
+        ("museum", 141),
+        ("shell", 141),
+        ("book", 0),
+        ("export tiny.toml", 0),
+    ] {
+        assert_eq!(directory.status_with_closed_pipe(line), Some(status), "{line}");
+    }
+    assert!(directory.read("tiny.edn").contains(":send"), "files are written although the report is not");
+    #[cfg(unix)]
+    assert_eq!(directory.status_with_closed_pipe("test --repeat 10000 -- false"), Some(1));
+}
+
+#[test]
+fn a_password_file_may_be_saved_by_a_windows_tool() {
+    let text = "\u{feff}\r\n secret \r\n\r\n";
+    for bytes in [text.into(), text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>()] {
+        let directory = Directory::new();
+        fs::create_dir(directory.path("users")).expect("a directory");
+        directory.write("users/ann.password", bytes);
+        let (status, printed) = directory.run("serve --port 0 --user ann --passwords users");
+        assert_eq!(status, 0, "{printed}");
+        assert!(directory.read("users/ann.conf").contains("sasl.password=secret\n"));
+    }
+}
