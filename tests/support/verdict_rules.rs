@@ -55,16 +55,17 @@ name = "stock"
 assignment = [[2, 3]]
 config = { "min.insync.replicas" = 2 }
 [[faults]]
-at = "0.6s"
+at = "1s"
 shutdown = "b2"
-restart-after = "1.6s"
 [[faults]]
-at = "1.1s"
+at = "2s"
 shutdown = "b3"
-restart-after = "1.1s"
+[[admin]]
+at = "3.5s"
+do = "set topic stock min.insync.replicas=1"
 [[faults]]
-at = "1.8s"
-order = "set topic stock min.insync.replicas=1"
+after = "1 records in orders"
+restart = ["b2", "b3"]
 "#;
 
 pub const RULES: &[Rule] = &[
@@ -81,14 +82,15 @@ pub const RULES: &[Rule] = &[
     Rule {
         name: "fault-matches-no-process",
         failure: Some("fault-missed"),
-        tables: "[[faults]]\nafter = \"1 records in orders\"\npause = \"leader(stock-0)\"\nresume-after = \"1s\"\n\
-            [[faults]]\nat = \"0.2s\"\norder = \"delete-topic stock\"\n[[topics]]\nname = \"stock\"",
+        tables: "[[faults]]\nafter = \"1 records in orders\"\npause = \"follower(orders-0)\"\nresume-after = \"1s\"",
         ..STEADY
     },
     Rule {
         name: "fault-names-no-group",
         failure: Some("unknown-group"),
-        tables: "[[faults]]\nafter = \"4 records in orders\"\npause = \"coordinator(pakers)\"\nresume-after = \"10ms\"",
+        // The parser rejects a group that no simulated consumer declares, so this group has a consumer that starts too late.
+        tables: "[[faults]]\nafter = \"4 records in orders\"\npause = \"coordinator(audit)\"\nresume-after = \"10ms\"\n\
+            [[consumers]]\nid = \"auditor\"\ngroup = \"audit\"\ntopics = [\"orders\"]\nstart = \"1min\"",
         ..STEADY
     },
     Rule { name: "wrong-count", failure: Some("wrong-count"), expect: "counts = { acked = \"= 5\" }", ..STEADY },

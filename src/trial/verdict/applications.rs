@@ -150,6 +150,9 @@ impl Verdict {
             let summary = format!("topic `{}` was never created", topic.name);
             self.failures.push(FailureReason::new(TOPICS, FailureKind::UnknownTopic, summary).about(&topic.name));
         }
+        if !scenario.admin_commands.is_empty() {
+            self.not_tested.push("the commands in [[admin]], because the scenario's admin client is not started".to_owned());
+        }
         let expect = &scenario.expect;
         if scenario.producers.is_empty() && scenario.consumers.is_empty() {
             self.add_counts(scenario, counts);

@@ -79,7 +79,7 @@ fn the_commands_and_the_library_apply_every_rule_to_simulated_clients() {
 
 #[test]
 fn the_grader_applies_every_rule() {
-    let exercise = "chapter = 1\ntitle = \"\"\nminutes = 1\ntask = \"\"\nstarter-fails = []\nhints = [\"\", \"\", \"\"]\nnote = \"\"\n\
+    let exercise = "story = \"06-lost-ack\"\nchapter = 1\ntitle = \"\"\nminutes = 1\ntask = \"\"\nstarter-fails = []\nhints = [\"\", \"\", \"\"]\nnote = \"\"\n\
         [[goals]]\ntext = \"\"\nwhy = \"\"\nseeds = 1\nholds = [\"acks-all-durable\"]\n";
     let exercise = Exercise::read("01-test", exercise).expect("the exercise is valid");
     for rule in rules_for(Clients::Simulated) {

@@ -148,6 +148,13 @@ impl Check for CommittedKept {
             ObservedChange::Recovered { recovery, .. } => self.judge_replica(ctx, shared.ledger.of(recovery.partition), process),
             ObservedChange::PartitionChanged { partition, before } => self.judge_change(ctx, shared.ledger.of(partition), before),
             ObservedChange::Committed { partition, epoch, commit, .. } => {
+                // The first commit of a new quorum leader shows whether that leader has the metadata that earlier leaders committed.
+                if partition == TopicPartition::METADATA
+                    && (Offset(1)..commit.to).contains(&commit.from)
+                    && shared.ledger.of(partition).committed_before(epoch) == commit.from
+                {
+                    self.metadata.judge();
+                }
                 if let Some(offset) = commit.differs_at {
                     self.judge_conflict(ctx, shared.ledger.of(partition), offset, epoch);
                 }

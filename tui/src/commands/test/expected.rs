@@ -2,9 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
+use tribunal::encoding::read_text;
 use tribunal_serve::application::Contents;
 
 use crate::commands::problem::Problem;
+
+/// The maximum size of an `--expect` file, in bytes.
+const FILE_MAX: u64 = 1 << 30;
 
 /// The expected number of records in a topic, such as `orders=400`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,7 +28,7 @@ pub(super) struct Each {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct LastValues {
     pub(super) topic: String,
-    file: PathBuf,
+    pub(super) file: PathBuf,
 }
 
 /// The expected last values of a topic's keys, loaded from the file.
@@ -66,13 +70,20 @@ impl LastValues {
     /// Reads the expected values. Returns an error if the file cannot be read or a line has no value.
     pub(super) fn open(&self) -> Result<Wanted, Problem> {
         let name = self.file.display();
-        let text =
-            if self.is_standard_input() { std::io::read_to_string(std::io::stdin()) } else { std::fs::read_to_string(&self.file) };
+        let text = if self.is_standard_input() {
+            read_text(std::io::stdin(), FILE_MAX)
+        } else {
+            std::fs::File::open(&self.file).and_then(|file| read_text(file, FILE_MAX))
+        };
         let text = text.map_err(|error| Problem::new(format!("{name}: {error}")))?;
         let mut values = Contents::new();
-        for (number, line) in (1..).zip(text.lines().map(|line| line.trim_end_matches('\r'))).filter(|(_, line)| !line.is_empty()) {
-            // Try a tab as the separator first, because Kafka's console consumer prints tabs and a record key may contain `=`.
-            let pair = line.split_once('\t').or_else(|| line.split_once('='));
+        for (number, line) in
+            (1..).zip(text.lines().map(|line| line.trim_end_matches('\r'))).filter(|(_, line)| !line.trim().is_empty())
+        {
+            // Try a tab as the separator first, because Kafka's console consumer prints tabs and a record key may contain `=`. A
+            // tab at either end of a KEY=VALUE line is only whitespace.
+            let is_tab_separated = line.trim().contains('\t') || !line.contains('=');
+            let pair = line.split_once(if is_tab_separated { '\t' } else { '=' });
             let (key, value) = pair.ok_or_else(|| {
                 let help = "each line must be KEY=VALUE, or a key and a value separated by a tab, as printed by \
                  kafka-console-consumer.sh";
@@ -96,5 +107,23 @@ mod tests {
         assert!(Count::read("orders").is_err() && Count::read("=4").is_err() && Count::read("orders=many").is_err());
         assert!(LastValues::read("stock=").is_err() && LastValues::read("stock=-").is_ok_and(|wanted| wanted.is_standard_input()));
         assert!(Each::read("orders=parcels").is_ok() && Each::read("orders=orders").is_err() && Each::read("orders").is_err());
+    }
+
+    fn contents(pairs: &[(&str, &str)]) -> Contents {
+        pairs.iter().map(|(key, value)| ((*key).into(), (*value).into())).collect()
+    }
+
+    #[test]
+    fn an_expected_file_may_have_a_byte_order_mark_blank_lines_and_spaces() {
+        let text = "\u{feff}pans = 3\r\n \r\n\tpots=12\t\r\na=b\t7\r\n padded = 1\r\n";
+        let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        // The verdict ignores the remaining whitespace, unless the topic has it too.
+        let values = contents(&[("pans ", " 3"), ("\tpots", "12\t"), ("a=b", "7"), (" padded ", " 1")]);
+        for bytes in [text.as_bytes(), &utf16] {
+            let file = tempfile::NamedTempFile::new().expect("a temporary file");
+            std::fs::write(&file, bytes).expect("the file is writable");
+            let wanted = LastValues { topic: "stock".to_owned(), file: file.path().to_owned() }.open().expect("the file is valid");
+            assert_eq!(wanted.values, values);
+        }
     }
 }

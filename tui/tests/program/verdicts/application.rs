@@ -12,7 +12,10 @@ use tribunal_wire::messages::create_topics::{
 use tribunal_wire::messages::delete_topics::{DeleteTopicsRequest, DeleteTopicsResponse};
 use tribunal_wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData};
 use tribunal_wire::messages::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse};
-use tribunal_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
+use tribunal_wire::messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+};
+use tribunal_wire::messages::metadata::{MetadataRequest, MetadataResponse};
 use tribunal_wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic, OffsetCommitResponse,
 };
@@ -42,13 +45,12 @@ pub(super) fn run(rule: &Rule, bootstrap: &str) {
     let mut broker = Client::connect(addresses[0]);
     let (topic, _) = broker.leader("orders");
     let mut application = Application { addresses, broker, topic, written: 0 };
-    // Let the faults that are scheduled for the first seconds fire and end.
-    sleep(Duration::from_secs(3));
-    if rule.name == "leaderless" {
-        application.wait_for_brokers();
-    }
-    if rule.workload == Workload::Idle {
-        return;
+    // Let the faults that are scheduled for the first second fire.
+    sleep(Duration::from_secs(1));
+    match rule.workload {
+        Workload::Idle => return,
+        _ if rule.name == "leaderless" => return application.lower_min_isr(),
+        _ => {}
     }
     application.write_and_read(0);
     match rule.workload {
@@ -136,13 +138,29 @@ impl Application<'_> {
         self.topic = retry(|| Some(self.broker.leader("orders").0).filter(|topic| *topic != self.topic));
     }
 
-    /// Waits until all three brokers are unfenced and the partition of `stock` has no leader.
-    fn wait_for_brokers(&mut self) {
-        let topics = Some(vec![MetadataRequestTopic { name: Some("stock".to_owned()), ..Default::default() }]);
-        let request = MetadataRequest { topics, ..Default::default() };
-        let is_reached =
-            |metadata: &MetadataResponse| metadata.brokers.len() == 3 && metadata.topics[0].partitions[0].leader_id < 0;
-        retry(|| self.broker.ask(3, 12, 9, &request).filter(is_reached));
+    /// Performs the admin command of the `leaderless` row while both replicas of `stock` are down. The first record in `orders` then
+    /// triggers their restart.
+    fn lower_min_isr(&mut self) {
+        self.wait_for_brokers(1);
+        let setting = AlterableConfig { name: "min.insync.replicas".to_owned(), value: Some("1".to_owned()), ..Default::default() };
+        let topic = AlterConfigsResource {
+            resource_type: 2,
+            resource_name: "stock".to_owned(),
+            configs: vec![setting],
+            ..Default::default()
+        };
+        let request = IncrementalAlterConfigsRequest { resources: vec![topic], ..Default::default() };
+        retry(|| {
+            self.broker.ask::<IncrementalAlterConfigsResponse>(44, 1, 1, &request).filter(|it| it.responses[0].error_code == 0)
+        });
+        self.write(1);
+        self.wait_for_brokers(3);
+    }
+
+    /// Waits until the given number of brokers is unfenced.
+    fn wait_for_brokers(&mut self, count: usize) {
+        let request = MetadataRequest::default();
+        retry(|| self.broker.ask::<MetadataResponse>(3, 12, 9, &request).filter(|metadata| metadata.brokers.len() == count));
     }
 }
 

@@ -66,6 +66,9 @@ pub struct Findings {
     pub too_early: BTreeSet<FaultIndex>,
     /// The first few records that each problem involves, by the keyword of its [`Complaint`].
     pub examples: BTreeMap<&'static str, Vec<NamedRecord>>,
+    /// Whether the trace reached its size limit before the run ended.
+    #[deprecated(note = "use `Seen::is_cut_short`")]
+    pub is_cut_short: bool,
 }
 
 /// A problem that makes an application test fail unless the user explicitly allows it. The tuple holds a keyword that identifies
@@ -125,7 +128,7 @@ impl Applications {
             written: losses.map(Losses::acknowledged).unwrap_or_default(),
             lost: losses.map(|losses| losses.by_partition(&self.checks.state.ledger, names)).unwrap_or_default(),
             unjudged: self.reading.unjudged(),
-            ..Findings::default()
+            ..self.empty_findings()
         };
         let (stored, duplicates) = self.duplicates();
         findings.stored = stored;
