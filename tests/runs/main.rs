@@ -9,6 +9,7 @@ mod broken_rules;
 mod determinism;
 mod doom;
 mod fold;
+mod group_failures;
 mod guides;
 mod healthy;
 mod history;

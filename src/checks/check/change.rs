@@ -13,7 +13,7 @@ use crate::check::shared::ledger::CommitAdvance;
 use crate::check::shared::log_copy::{ComparedRecord, Written};
 use crate::check::shared::quiet::Unsettled;
 use tribunal_model::event::{BatchFacts, GroupId, PartitionFacts, RecoveryFacts, TruncationReason};
-use tribunal_model::ids::{LeaderEpoch, Offset, TopicId, TopicPartition};
+use tribunal_model::ids::{LeaderEpoch, Offset, Step, TopicId, TopicPartition};
 
 #[derive(Clone, Copy)]
 pub(super) enum ObservedChange<'a> {
@@ -145,6 +145,8 @@ pub(super) enum ObservedChange<'a> {
         unsettled: Option<&'a Unsettled>,
         /// A known bug, if any, that would prevent Apache Kafka from converging in the same situation.
         fault: Option<KafkaFault>,
+        /// If a consumer group has not converged, the step of the coordinator's latest decision about that group.
+        group_step: Option<Step>,
     },
     /// A stable group received a new assignment although nothing had changed.
     AssignmentChanged {

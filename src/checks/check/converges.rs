@@ -21,7 +21,7 @@
 
 use super::change::ObservedChange;
 use super::clients::standstill::Standstill;
-use super::finding::{CheckContext, ClaimPromise, Finding};
+use super::finding::{CheckContext, ClaimPromise, Finding, Violation};
 use super::list::{Check, RunEnd, Shared};
 use super::{CheckResult, Claim, ViolationKind};
 use tribunal_model::event::{Fact, NetworkFact};
@@ -69,14 +69,16 @@ impl Check for Converges {
                     self.finding.violate(ctx, ViolationKind("stalled-consumer"), Some(place), detail);
                 }
             }
-            ObservedChange::QuietTimeEnded { unsettled: Some((kind, place, detail)), fault } => {
+            ObservedChange::QuietTimeEnded { unsettled: Some((kind, place, detail)), fault, group_step } => {
                 self.finding.judge();
-                self.finding.violate_unless(ctx, fault, *kind, *place, detail.clone());
+                let violation = Violation::at(ctx.event, *kind, *place, detail.clone()).after(group_step);
+                self.finding.add_violation_unless(fault, violation);
             }
             ObservedChange::AssignmentChanged { group } => {
                 let detail =
                     format!("group {group} received a new assignment, although nothing had changed since the group became stable");
-                self.finding.violate(ctx, ViolationKind("needless-rebalance"), None, detail);
+                let violation = Violation::at(ctx.event, ViolationKind("needless-rebalance"), None, detail);
+                self.finding.add_violation(violation.after(shared.groups.group(group).map(|group| group.decided_at)));
             }
             _ => {}
         }

@@ -98,12 +98,16 @@ impl Finding {
         place: Option<Place>,
         detail: String,
     ) {
+        self.add_violation_unless(fault, Violation::at(ctx.event, kind, place, detail));
+    }
+
+    pub(super) fn add_violation_unless(&mut self, fault: Option<KafkaFault>, violation: Violation) {
         match fault {
             Some(fault) => {
                 self.judged += 1;
-                self.known.get_or_insert_with(|| (fault, Violation::at(ctx.event, kind, place, detail)));
+                self.known.get_or_insert((fault, violation));
             }
-            None => self.violate(ctx, kind, place, detail),
+            None => self.add_violation(violation),
         }
     }
 
@@ -200,9 +204,9 @@ impl Violation {
         Self { kind, step: event.step, by: Some((event.process, event.at)), place, detail, earlier_step: None }
     }
 
-    /// Stores the earlier step that this violation contradicts.
-    pub(super) fn after(self, earlier_step: Step) -> Self {
-        Self { earlier_step: Some(earlier_step), ..self }
+    /// Stores the earlier step that this violation contradicts or results from.
+    pub(super) fn after(self, earlier_step: impl Into<Option<Step>>) -> Self {
+        Self { earlier_step: earlier_step.into(), ..self }
     }
 
     /// Copies the violation's kind, steps and location to `result`.

@@ -162,6 +162,7 @@ pub struct CheckResult {
     pub known: Option<KafkaFault>,
     /// The kind of violation that `detail` describes, if any. For a custom check, the kind is the check's name.
     pub kind: Option<ViolationKind>,
-    /// An earlier step that the violation contradicts, such as the acknowledgment of a lost record.
+    /// An earlier step that the violation contradicts, such as the acknowledgment of a lost record. If a consumer group did not
+    /// converge, this is the coordinator's latest decision about the group.
     pub earlier_step: Option<Step>,
 }

@@ -3,7 +3,7 @@
 //! Invariant: every cause has a strictly earlier step than its effect, so every chain terminates.
 
 use super::trace::event_at;
-use super::{refusals, trouble};
+use super::{groups, refusals, trouble};
 use tribunal_model::event::{ControllerFact, Event, Fact, FaultFact, NetworkFact, ReplicaFact, WorldFact};
 use tribunal_model::ids::{ProcessId, Step};
 
@@ -85,6 +85,7 @@ pub fn why(events: &[Event], step: Step) -> Vec<Step> {
         next = reason_of(events, event)
             .or_else(|| refusals::behind(events, event))
             .or_else(|| trouble::behind(events, event))
+            .or_else(|| groups::behind(events, event))
             .or_else(|| cause_of(event));
     }
     chain

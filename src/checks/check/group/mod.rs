@@ -56,6 +56,8 @@ pub(super) struct ObservedGroup {
     is_static_back: bool,
     /// The step at which the group's membership or assignment last changed.
     pub(super) changed_at: Step,
+    /// The step of the coordinator's latest decision about the group, including changes of state.
+    pub(super) decided_at: Step,
 }
 
 /// A consumer's own view of its group membership.
@@ -77,7 +79,15 @@ pub(super) struct ObservedConsumer {
 impl ObservedGroup {
     fn new(group: &GroupId) -> Self {
         let (plan, reached) = (SortedMap::new(), SortedMap::new());
-        Self { view: GroupView::new(group.clone()), planned: 0, plan, reached, is_static_back: false, changed_at: Step(0) }
+        Self {
+            view: GroupView::new(group.clone()),
+            planned: 0,
+            plan,
+            reached,
+            is_static_back: false,
+            changed_at: Step(0),
+            decided_at: Step(0),
+        }
     }
 
     pub(super) fn kind(&self) -> GroupKind {
@@ -122,6 +132,7 @@ impl ObservedGroup {
 
     fn apply(&mut self, event: &Event, fact: &GroupFact) {
         self.view.apply(event.process, event.at, fact);
+        self.decided_at = event.step;
         match fact {
             GroupFact::AssignmentDecided { assignment, .. } | GroupFact::GroupLoaded { members: assignment, .. } => {
                 (self.planned, self.is_static_back) = (assignment.epoch, false);

@@ -7,16 +7,17 @@ use tribunal_model::sorted::SortedSet;
 
 use super::super::{Place, ViolationKind};
 use super::{ObservedGroup, ObservedGroups};
+use crate::check::shared::quiet::Unsettled;
 use crate::trace::Names;
 use tribunal_model::event::{GroupId, GroupState};
-use tribunal_model::ids::{Offset, TopicPartition};
+use tribunal_model::ids::{Offset, Step, TopicPartition};
 
-/// Returns a description of the first group that has not converged.
+/// Returns a description of the first group that has not converged, and the step of the latest decision about that group.
 pub(in super::super) fn first_unsettled(
     groups: &ObservedGroups,
     partitions: &SortedSet<TopicPartition>,
     names: &Names,
-) -> Option<(ViolationKind, Option<Place>, String)> {
+) -> Option<(Unsettled, Step)> {
     groups.all().find_map(|(id, group)| {
         let wanted: SortedSet<&String> = groups.consumers_of(id).flat_map(|(_, consumer)| consumer.topics.iter()).collect();
         // A group without live consumers is exempt, because its members remain until their sessions expire.
@@ -24,7 +25,8 @@ pub(in super::super) fn first_unsettled(
             return None;
         }
         let (kind, partition, what) = group_unsettled(groups, id, group, &wanted, partitions, names)?;
-        Some((kind, partition.map(|partition| Place::new(partition, Offset::ZERO)), format!("group {id} did not converge: {what}")))
+        let place = partition.map(|partition| Place::new(partition, Offset::ZERO));
+        Some(((kind, place, format!("group {id} did not converge: {what}")), group.decided_at))
     })
 }
 

@@ -12,6 +12,7 @@ use crate::check::promises::Promises;
 use crate::check::shared::state::SharedState;
 use crate::check::{KafkaFault, Place, ViolationKind};
 use tribunal_model::event::{GroupFact, GroupId};
+use tribunal_model::ids::Step;
 use tribunal_model::time::{Duration, Instant};
 
 /// The time that brokers may take to apply a metadata change.
@@ -44,6 +45,8 @@ pub(in crate::check) struct Examined {
     pub(in crate::check) unsettled: Option<Unsettled>,
     /// A known bug, if any, that would prevent Apache Kafka from converging in the same situation.
     pub(in crate::check) fault: Option<KafkaFault>,
+    /// If a consumer group has not converged, the step of the coordinator's latest decision about that group.
+    pub(in crate::check) group_step: Option<Step>,
 }
 
 impl QuietTime {
@@ -113,7 +116,8 @@ impl QuietTime {
         }
         let mut unsettled = first_unsettled(state, now);
         let is_of_group = unsettled.is_none();
-        unsettled = unsettled.or_else(|| first_unsettled_group(state));
+        let (of_group, group_step) = is_of_group.then(|| first_unsettled_group(state)).flatten().unzip();
+        unsettled = unsettled.or(of_group);
         let groups_due = self.coordinator_since.plus(self.heal_time);
         // Members find a new coordinator only after their requests to the old coordinator have timed out.
         if is_of_group && unsettled.is_some() && self.put_off < PUT_OFF_MAX && groups_due > now {
@@ -139,6 +143,6 @@ impl QuietTime {
             self.put_off += 1;
             self.due = Some(groups_due);
         }
-        Some(Examined { unsettled, fault })
+        Some(Examined { unsettled, fault, group_step })
     }
 }

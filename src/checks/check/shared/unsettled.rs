@@ -7,7 +7,7 @@ use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
 use crate::check::shared::state::SharedState;
 use tribunal_model::event::{counted, is_internal};
-use tribunal_model::ids::{BrokerSet, Offset, ProcessId};
+use tribunal_model::ids::{BrokerSet, Offset, ProcessId, Step};
 use tribunal_model::time::Instant;
 
 /// Returns the first convergence failure in the cluster, ignoring consumer groups.
@@ -39,8 +39,8 @@ pub(super) fn first_unsettled(state: &SharedState, now: Instant) -> Option<Unset
     })
 }
 
-/// Returns the first consumer group that has not converged.
-pub(super) fn first_unsettled_group(state: &SharedState) -> Option<Unsettled> {
+/// Returns the first consumer group that has not converged, and the step of the latest decision about that group.
+pub(super) fn first_unsettled_group(state: &SharedState) -> Option<(Unsettled, Step)> {
     // A group cannot converge while a subscribed partition or its coordinator's partition has no leader.
     let is_led = |partition: &&PartitionLedger| {
         partition.facts.as_ref().is_some_and(|facts| facts.leader.is_some_and(|leader| state.live.recognised().contains(leader)))

@@ -150,7 +150,14 @@ impl SharedState {
         let examined = quiet.examine(self, checks.event.at);
         self.quiet = quiet;
         if let Some(examined) = examined {
-            checks.notify(self, ObservedChange::QuietTimeEnded { unsettled: examined.unsettled.as_ref(), fault: examined.fault });
+            checks.notify(
+                self,
+                ObservedChange::QuietTimeEnded {
+                    unsettled: examined.unsettled.as_ref(),
+                    fault: examined.fault,
+                    group_step: examined.group_step,
+                },
+            );
         }
     }
 
