@@ -47,11 +47,13 @@ impl Draft {
     /// keys that only describe the scenario. Returns `None` if the scenario cannot be expressed as text.
     pub(super) fn of(scenario: &Scenario, seed: u64) -> Option<Self> {
         let drawn = scenario.drawn(seed);
-        let mut draft = Self(scenario.text.parse().ok()?);
+        let mut draft = Self::parse(scenario)?;
         for key in COMMENTARY.into_iter().chain(["vary"]) {
             draft.0.remove(key);
         }
-        draft.0.insert("seed".to_owned(), Value::Integer(i64::try_from(seed).ok()?));
+        // A seed that exceeds the range of `toml`'s integers is stored as a string, which `text` prints without quotes.
+        let value = i64::try_from(seed).map_or_else(|_| Value::String(format!("{seed:#x}")), Value::Integer);
+        draft.0.insert("seed".to_owned(), value);
         for (key, value) in scenario.settings.iter().chain(&scenario.draws(seed)) {
             draft = draft.with_setting(key, value);
         }
@@ -64,6 +66,11 @@ impl Draft {
             draft.silence(&client, drawn.duration);
         }
         Some(draft)
+    }
+
+    /// Parses the scenario's text. A seed that exceeds the range of `toml`'s integers is replaced.
+    pub(super) fn parse(scenario: &Scenario) -> Option<Self> {
+        scenario.text.parse().ok().or_else(|| scenario.with_seed(1).ok()?.text.parse().ok()).map(Self)
     }
 
     fn silence(&mut self, client: &str, end: Duration) {
@@ -101,6 +108,15 @@ impl Draft {
         list
     }
 
+    /// Removes the entries with the given indexes from the array of tables under `key`.
+    pub(super) fn remove_entries(&mut self, key: &str, indexes: &[usize]) {
+        let entries = std::mem::take(self.list(key)).into_iter().enumerate();
+        self.list(key).extend(entries.filter(|(index, _)| !indexes.contains(index)).map(|(_, entry)| entry));
+        if self.count(key) == 0 {
+            self.0.remove(key);
+        }
+    }
+
     pub(super) fn count(&self, key: &str) -> usize {
         self.0.get(key).and_then(Value::as_array).map_or(0, Vec::len)
     }
@@ -115,7 +131,10 @@ impl Draft {
         let mut general: Vec<_> = self.0.iter().filter(|(_, value)| !is_section(value)).collect();
         general.sort_by_key(|(key, _)| GENERAL.iter().position(|first| first == key).unwrap_or(GENERAL.len()));
         for (key, value) in general {
-            let _ = writeln!(text, "{key} = {value}");
+            let _ = match value {
+                Value::String(seed) if key == "seed" => writeln!(text, "{key} = {seed}"),
+                value => writeln!(text, "{key} = {value}"),
+            };
         }
         let place = |key: &str| ORDER.iter().position(|known| *known == key);
         let mut sections: Vec<_> = self.0.iter().filter(|(_, value)| is_section(value)).collect();

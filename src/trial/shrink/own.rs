@@ -5,11 +5,13 @@
 
 use std::ops::ControlFlow;
 
-use toml::{Table, Value};
+use toml::Value;
 
 use super::draft::Draft;
-use super::{BUDGET, Goal, Search, ShrinkError, Shrunk};
+use super::search::{BUDGET, Measured, Search, Seen};
+use super::{ShrinkError, Shrunk, Size};
 use crate::scenario::Scenario;
+use crate::trial::explore::Plan;
 
 /// The result of applying a custom test to one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -64,30 +66,28 @@ pub fn shrink_by(scenario: &Scenario, seed: u64, events_max: u64, test: &Test<'_
     let mut draft = Draft::of(scenario, seed).ok_or(ShrinkError::NotInText)?;
     // Shrinking normally removes the services and the expected result from a scenario. Restore the services and the expected
     // result, because a custom test depends on both.
-    let given: Table = scenario.text.parse().map_err(|_| ShrinkError::NotInText)?;
+    let Draft(given) = Draft::parse(scenario).ok_or(ShrinkError::NotInText)?;
     draft.0.extend(given.into_iter().filter(|(key, _)| key == "services" || key == "expect"));
     let given = test(&draft.read().ok_or(ShrinkError::NotInText)?);
     let Some(kind) = given.kind else { return Err(ShrinkError::NotShown { seed, shows: Vec::new() }) };
-    let goal = Goal::Violated(kind.clone());
-    let mut search = Search {
-        goal: &goal,
-        test: Some(test),
-        witness: kind,
-        best: draft,
-        events: given.events,
-        runs: 1,
-        spent: BUDGET.saturating_sub(events_max),
-        may_grow: true,
-        other_seeds: 0,
-        is_stopped: false,
-        progress: &mut |_| ControlFlow::Continue(()),
+    let evaluate = |candidate: &Scenario, limit: u64| {
+        let tested = test(candidate);
+        let is_same = tested.kind.as_ref() == Some(&kind) && tested.events <= limit;
+        (is_same.then(|| Measured { events: tested.events, ..Measured::default() }), tested.events)
     };
+    let start = (draft, Measured { events: given.events, ..Measured::default() });
+    let mut progress = |_: &Size| ControlFlow::Continue(());
+    let mut search = Search::new(start, &evaluate, Plan::of(0..0).jobs, events_max.min(BUDGET), &mut progress);
     search.go();
+    let scenario = search.best.read().expect("the smallest failing scenario has already been parsed and run");
+    // A custom test does not report the faults of its runs, so count the random faults in a separate run.
+    if scenario.chaos.is_some() {
+        search.measured.random_faults = Seen::of(&scenario).faults.len();
+    }
     let size = search.size();
     let mut draft = search.best;
-    let scenario = draft.read().expect("the smallest failing scenario has already been parsed and run");
     draft.0.insert("story".to_owned(), Value::String(test(&scenario).detail));
     // If the failure message exceeds the limits for a scenario description, return the scenario without a description.
     let scenario = draft.read().unwrap_or(scenario);
-    Ok(Shrunk { scenario, before: given.events, size })
+    Ok(Shrunk { scenario, before: given.events, size, notes: Vec::new() })
 }
