@@ -3,6 +3,9 @@
 //! The search forks the run at several points in time, continues each fork with different random seeds, and counts how many of
 //! these continuations (*futures*) still fail.
 //!
+//! A future may run past the scenario's `duration`. Other random choices can delay a failure, and a scenario that ends right after
+//! its failure, as a shrunk scenario does, would otherwise count every delayed failure as a pass.
+//!
 //! Invariant: all continuations from one fork point share the same history. Scripted faults and pinned choices belong to the
 //! scenario, so they are the same in every continuation.
 
@@ -60,17 +63,23 @@ impl Frame {
         DoomedMoment { at: self.session.world().now(), step: self.session.world().next_step(), failing }
     }
 
-    /// Continues the run with different seeds, and returns how many of the continuations violate `check`. `futures` is the number
-    /// of continuations to run, each with its own seed.
-    fn failing(&self, check: &str, futures: u64) -> u64 {
+    /// Continues the run once for each seed in `plan`, and returns how many of the continuations violate `check`. `end` is the end
+    /// of the original run.
+    fn failing(&self, check: &str, plan: &Plan, end: Instant) -> u64 {
+        let is_violated =
+            |checks: Checks| checks.finish().iter().any(|result| result.name == check && result.status == Status::Violated);
         let one = |seed| {
             let Self { mut session, mut checks } = self.clone();
             session.world_mut().change_luck(seed);
-            session.run_to_end(&mut |event, _| checks.observe(event));
-            checks.finish().iter().any(|result| result.name == check && result.status == Status::Violated)
+            // Evaluate the check at the original end first, because some checks look for work that is unfinished at the end.
+            session.run_to_time(end, &mut |event, _| checks.observe(event));
+            is_violated(checks.clone()) || {
+                session.run_to_end(&mut |event, _| checks.observe(event));
+                is_violated(checks)
+            }
         };
         let mut failing = 0;
-        explore(&Plan::of(0..futures), one, |_, fails| {
+        explore(plan, one, |_, fails| {
             failing += u64::from(fails);
             ControlFlow::Continue(())
         });
@@ -94,16 +103,33 @@ pub fn doom_until(
     futures: u64,
     progress: &mut dyn FnMut(&[DoomedMoment]) -> ControlFlow<()>,
 ) -> Option<Doom> {
-    let begin =
-        Frame { session: Session::new(scenario, &RunOptions::of(seed)), checks: Checks::new(scenario.drawn(seed).promises()) };
-    let end = failure(begin.clone(), check)?;
-    let (mut frame, mut moments) = (begin, Vec::new());
+    doom_with_jobs(scenario, seed, check, futures, Plan::of(0..0).jobs, progress)
+}
+
+/// Like [`doom_until`], but runs at most `jobs` continuations in parallel. The result does not depend on `jobs`.
+pub fn doom_with_jobs(
+    scenario: &Scenario,
+    seed: u64,
+    check: &str,
+    futures: u64,
+    jobs: usize,
+    progress: &mut dyn FnMut(&[DoomedMoment]) -> ControlFlow<()>,
+) -> Option<Doom> {
+    let original = scenario.drawn(seed);
+    let begin = |scenario: &Scenario| Frame {
+        session: Session::new(scenario, &RunOptions::of(seed)),
+        checks: Checks::new(original.promises()),
+    };
+    let end = failure(begin(&original), check)?;
+    let plan = Plan { jobs, ..Plan::of(0..futures) };
+    let count_failing = |frame: &Frame| frame.failing(check, &plan, Instant::ZERO.plus(original.duration));
+    let (mut frame, mut moments) = (begin(&prolonged(&original, end)), Vec::new());
     let mut open = frame.clone();
     let is_decided = |failing: u64| failing + SPARED >= futures;
     let mut decided = None;
     for number in 0..=MOMENTS {
         frame.advance(Instant(end.0 * number / MOMENTS));
-        let failing = frame.failing(check, futures);
+        let failing = count_failing(&frame);
         moments.push(frame.moment(failing));
         if progress(&moments).is_break() {
             return None;
@@ -115,7 +141,7 @@ pub fn doom_until(
         }
     }
     // Bisect between the last fork point at which the run could still pass and the next fork point.
-    let decided = decided.filter(|_| moments.first().is_some_and(|first| !is_decided(first.failing))).map(|decided| {
+    let decided = decided.filter(|_| moments.iter().any(|moment| !is_decided(moment.failing))).map(|decided| {
         let mut late = decided;
         let mut step = Step(0);
         for _ in 0..HALVINGS {
@@ -131,7 +157,7 @@ pub fn doom_until(
             }
             let mut middle = open.clone();
             middle.advance(early.plus(half));
-            if is_decided(middle.failing(check, futures)) {
+            if is_decided(count_failing(&middle)) {
                 late = early.plus(half);
                 step = middle.session.world().next_step();
             } else {
@@ -146,6 +172,24 @@ pub fn doom_until(
         (open.session.world().next_step(), step)
     });
     Some(Doom { futures, moments, decided })
+}
+
+/// Returns a copy of the scenario that leaves enough time for a delayed repetition of the failure at `failed_at`. The workload and the
+/// faults are unchanged, so the added time is quiet.
+fn prolonged(scenario: &Scenario, failed_at: Instant) -> Scenario {
+    // The checks of progress wait for another `heal-time` whenever a coordinator moves. A failure that occurs sooner than
+    // `heal-time` does not involve those checks, and gets a margin in proportion to its time.
+    let margin = scenario.heal_time.min(failed_at.since(Instant::ZERO));
+    let duration = scenario.duration.max(failed_at.plus(margin).plus(margin).since(Instant::ZERO));
+    let mut longer = Scenario { duration, ..scenario.clone() };
+    // Shrinking and swarm testing disable a client by delaying its start until the end of the run. Keep such a client disabled.
+    let end = Instant::ZERO.plus(scenario.duration);
+    let producers = longer.producers.iter_mut().map(|producer| &mut producer.start);
+    let starts = producers.chain(longer.consumers.iter_mut().map(|consumer| &mut consumer.start));
+    for start in starts.filter(|start| **start > failed_at && start.plus(Duration(1)) >= end) {
+        *start = Instant::ZERO.plus(duration).plus(Duration(1));
+    }
+    longer
 }
 
 /// Returns the time at which the run violates `check`.
