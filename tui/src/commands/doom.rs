@@ -1,12 +1,16 @@
 //! `tribunal explain --doom` finds the point after which a failure was inevitable. The command resumes the simulation from several
 //! points in time with different random choices, and counts how many of these reruns still fail.
 
-use tribunal::check::Checks;
+use std::ops::ControlFlow;
+
+use tribunal::trace::groups::GroupFailure;
 use tribunal::trace::line::line;
-use tribunal::trial::doom::{Doom, doom};
+use tribunal::trial::doom::{Doom, doom_with_jobs};
 use tribunal::{Status, Step};
 
+use super::explain::evaluate;
 use super::problem::Problem;
+use super::shrink::main_violation;
 use super::source::RecordedRun;
 use super::{ExitVerdict, output};
 
@@ -16,17 +20,17 @@ const BAR: u64 = 40;
 /// The maximum number of events to print from the interval in which the failure became inevitable.
 const EVENTS: usize = 6;
 
-/// Prints the analysis for the check `name`, or for the first violated check if `name` is empty.
-pub(super) fn print(recorded: &RecordedRun, name: &str) -> Result<ExitVerdict, Problem> {
+/// Prints the analysis for the check `name`, or for the main violation if `name` is empty.
+pub(super) fn print(recorded: &RecordedRun, name: &str, jobs: usize) -> Result<ExitVerdict, Problem> {
     let (scenario, trace) = (&recorded.scenario, &recorded.trace);
     let seed = trace.run().map_or(scenario.seed, |run| run.seed);
-    let mut checks = Checks::new(scenario.drawn(seed).promises());
-    trace.events.iter().for_each(|event| checks.observe(event));
-    let mut violated: Vec<_> = checks.finish().into_iter().filter(|check| check.status == Status::Violated).collect();
+    let mut violated = evaluate(recorded);
+    violated.retain(|check| check.status == Status::Violated);
     // List the checks that affect the verdict first, followed by those that are not guaranteed to pass with these settings.
     violated.sort_by_key(|check| !check.decides);
-    let named = violated.iter().find(|check| name.is_empty() || check.name == name);
-    let Some(check) = named.map(|check| check.name) else {
+    let named =
+        if name.is_empty() { main_violation(scenario, &violated) } else { violated.iter().find(|check| check.name == name) };
+    let Some(result) = named else {
         let known: Vec<&str> = violated.iter().map(|check| check.name).collect();
         let message = format!("this run does not violate {}", if name.is_empty() { "any check" } else { name });
         return Err(match known.as_slice() {
@@ -34,7 +38,9 @@ pub(super) fn print(recorded: &RecordedRun, name: &str) -> Result<ExitVerdict, P
             known => Problem::with_help(message, format!("the run violates {}", known.join(", "))),
         });
     };
-    let Some(Doom { futures, moments, decided }) = doom(scenario, seed, check, FUTURES) else {
+    let check = result.name;
+    let found = doom_with_jobs(scenario, seed, check, FUTURES, jobs, &mut |_| ControlFlow::Continue(()));
+    let Some(Doom { futures, moments, decided }) = found else {
         return Err(Problem::new(
             "the trace cannot be reproduced from its scenario: either an external client took part, or a different \
              version of Tribunal wrote it",
@@ -51,11 +57,20 @@ pub(super) fn print(recorded: &RecordedRun, name: &str) -> Result<ExitVerdict, P
         )
         .map(|()| ExitVerdict::Met);
     };
-    output::line("\nThe violation became inevitable here:")?;
     let names = trace.names();
     let within = trace.events.iter().filter(|event| (from..=to.max(Step(from.0 + 1))).contains(&event.step));
     let (beats, others): (Vec<_>, Vec<_>) = within.partition(|event| event.is_beat());
-    let shown = if beats.is_empty() { others } else { beats };
+    // If only routine messages were exchanged at that point, the state of the group is more informative than those messages.
+    let group = GroupFailure::of(&trace.events, result).filter(|_| beats.is_empty()).and_then(|failure| {
+        let earlier = failure.history.iter().rev().filter(|step| **step <= to);
+        let earlier: Vec<_> = earlier.filter_map(|step| trace.event(*step)).collect();
+        (!earlier.is_empty()).then_some((failure.group, earlier))
+    });
+    let (heading, shown) = match (group, others.last()) {
+        (Some((group, earlier)), Some(last)) => (format!("at {}, after these events of group {group}", last.at), earlier),
+        _ => ("here".to_owned(), if beats.is_empty() { others } else { beats }),
+    };
+    output::line(&format!("\nThe violation became inevitable {heading}:"))?;
     for event in shown.iter().rev().take(EVENTS).rev() {
         output::line(&format!("  {}", line(event, &names, &trace.events).trim()))?;
     }

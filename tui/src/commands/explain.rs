@@ -1,14 +1,17 @@
 //! `tribunal explain` prints the causal chain of a step or the history of a record. The output is computed from the trace.
 
 use clap::Args;
+use tribunal::check::{CheckResult, Checks};
 use tribunal::event::{ClientFact, Event, Fact, TransactionCall, TransactionFact};
 use tribunal::ids::Step;
 use tribunal::time::{Duration, Instant};
+use tribunal::trace::groups::GroupFailure;
 use tribunal::trace::life;
 use tribunal::trace::{Trace, cause, line::line};
+use tribunal::trial::explore::Plan;
 
 use super::problem::Problem;
-use super::source::{self, ScenarioOptions};
+use super::source::{self, RecordedRun, ScenarioOptions};
 use super::{ExitVerdict, doom, output};
 
 /// Print the causal chain of a step with source locations, or the history of a record.
@@ -17,7 +20,8 @@ use super::{ExitVerdict, doom, output};
 pub(crate) struct Explain {
     #[command(flatten)]
     options: ScenarioOptions,
-    /// The step (`412`) or time (`1.284s`) to explain.
+    /// The step (`412`) or time (`1.284s`) to explain. If a consumer group violates a check at that step, the group's earlier
+    /// events are printed as well.
     #[arg(long, value_name = "STEP|TIME")]
     step: Option<String>,
     /// Print the complete history of a record, starting at its producer. Identify the record by its offset (`orders-0@1`) or its
@@ -28,6 +32,9 @@ pub(crate) struct Explain {
     /// random choices. CHECK defaults to the first violated check.
     #[arg(long, value_name = "CHECK", num_args = 0..=1, default_missing_value = "")]
     doom: Option<String>,
+    /// The number of runs that `--doom` executes in parallel. Defaults to the number of cores.
+    #[arg(long, conflicts_with_all = ["step", "follow"])]
+    jobs: Option<usize>,
     /// Print the entire chain instead of its first 16 events.
     #[arg(long)]
     all: bool,
@@ -39,23 +46,51 @@ const PAUSE_MIN: Duration = Duration::from_millis(100);
 /// The maximum number of events printed without `--all`. Longer causal chains usually consist of heartbeats.
 const EVENTS_MAX: usize = 16;
 
+/// The maximum number of a consumer group's events that are printed without `--all`, which is enough for about two rebalances.
+const GROUP_EVENTS_MAX: usize = 24;
+
 impl Explain {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let recorded = source::record(&self.options)?;
         if let Some(check) = &self.doom {
-            return doom::print(&recorded, check);
+            return doom::print(&recorded, check, self.jobs.unwrap_or_else(|| Plan::of(0..0).jobs));
         }
         match (&self.step, &self.follow) {
             (_, Some(record)) => follow(&recorded.trace, record),
-            (Some(step), None) => self.print_causes(&recorded.trace, step),
+            (Some(step), None) => self.print_step(&recorded, step),
             (None, None) => unreachable!("clap requires one of --step, --follow and --doom"),
         }
     }
 
-    fn print_causes(&self, trace: &Trace, step: &str) -> Result<ExitVerdict, Problem> {
+    fn print_step(&self, recorded: &RecordedRun, step: &str) -> Result<ExitVerdict, Problem> {
+        let trace = &recorded.trace;
         let step = source::step_of(trace, step)?;
+        let checks = evaluate(recorded);
+        let mut violated = checks.iter().filter(|check| check.step == Some(step));
+        match violated.find_map(|check| Some((check, GroupFailure::of(&trace.events, check)?))) {
+            Some((check, failure)) => self.print_group(trace, check, &failure),
+            None => self.print_causes(trace, &cause::why(&trace.events, step)),
+        }
+    }
+
+    fn print_group(&self, trace: &Trace, check: &CheckResult, failure: &GroupFailure) -> Result<ExitVerdict, Problem> {
+        let GroupFailure { group, causes, history } = failure;
+        output::line(&format!("{}: {}", check.name, check.detail))?;
+        self.print_causes(trace, causes)?;
+        output::line(&format!("\nThe events of group {group} that led to this point, latest first:"))?;
         let names = trace.names();
-        let chain = cause::why(&trace.events, step);
+        let shown = if self.all { history.len() } else { history.len().min(GROUP_EVENTS_MAX) };
+        for event in history.iter().take(shown).filter_map(|step| trace.event(*step)) {
+            output::line(&format!("{:>8}{}", "", line(event, &names, &trace.events).trim()))?;
+        }
+        if let Some(first) = history.last().filter(|_| shown < history.len()) {
+            output::line(&format!("{:>8}and {} more, back to {first} (--all prints them all)", "", history.len() - shown))?;
+        }
+        Ok(ExitVerdict::Met)
+    }
+
+    fn print_causes(&self, trace: &Trace, chain: &[Step]) -> Result<ExitVerdict, Problem> {
+        let names = trace.names();
         let shown = if self.all { chain.len() } else { chain.len().min(EVENTS_MAX) };
         let mut later = None;
         for (depth, earlier) in chain.iter().copied().take(shown).enumerate() {
@@ -81,6 +116,15 @@ impl Explain {
         }
         Ok(ExitVerdict::Met)
     }
+}
+
+/// Evaluates all checks on the recorded events.
+pub(super) fn evaluate(recorded: &RecordedRun) -> Vec<CheckResult> {
+    let RecordedRun { scenario, trace, .. } = recorded;
+    let seed = trace.run().map_or(scenario.seed, |run| run.seed);
+    let mut checks = Checks::new(scenario.drawn(seed).promises());
+    trace.events.iter().for_each(|event| checks.observe(event));
+    checks.finish()
 }
 
 /// Returns the step of the transaction timeout that caused a transactional call to fail. No message links the two events, because

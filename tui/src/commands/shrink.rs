@@ -7,13 +7,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::Args;
-use tribunal::CLAIMS;
 use tribunal::config::nearest;
 use tribunal::event::counted;
 use tribunal::scenario::Scenario;
 use tribunal::time::Duration;
-use tribunal::trial::shrink::{Goal, Size, shrink};
+use tribunal::trial::explore::Plan;
+use tribunal::trial::shrink::{Goal, ShrinkError, Size, shrink_with_jobs};
 use tribunal::trial::{self, Trial};
+use tribunal::{CLAIMS, CheckResult, Status};
 use tribunal_tui::files::{quoted, replace};
 
 use super::explore::note_interrupts;
@@ -30,19 +31,24 @@ pub(crate) struct Shrink {
     /// The seed of the failing run. Defaults to the scenario's seed.
     #[arg(long, value_parser = seed)]
     seed: Option<u64>,
-    /// The check that must still be violated after shrinking. Defaults to the first check that fails the run.
+    /// The check that must still be violated after shrinking. Defaults to the first check that fails the run, or else the first
+    /// violated check.
     #[arg(long, value_name = "NAME", group = "goal")]
     check: Option<String>,
-    /// Shrink to a run that loses an acknowledged record, rather than a run that violates a check. This option works even if the
-    /// settings do not guarantee durability.
+    /// Shrink to a run that loses a record, rather than a run that violates a check. This option works even if the settings do not
+    /// guarantee durability.
     #[arg(long, group = "goal")]
     lost: bool,
     /// Shrink to a run that duplicates or reprocesses records, rather than a run that violates a check.
     #[arg(long = "duplicates", alias = "twice", group = "goal")]
     twice: bool,
-    /// Shrink to a run in which a client makes no progress for at least this long, rather than a run that violates a check.
+    /// Shrink to a run in which a client makes no progress for at least this long, rather than a run that violates a check. If
+    /// the faults cause the wait, the remaining faults still cause it after shrinking.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration, group = "goal")]
     waited: Option<std::time::Duration>,
+    /// The number of runs to execute in parallel. Defaults to the number of cores.
+    #[arg(long)]
+    jobs: Option<usize>,
     /// Write the scenario to this file.
     #[arg(long, short, value_name = "FILE")]
     output: Option<PathBuf>,
@@ -59,7 +65,8 @@ impl Shrink {
         let is_interrupted = Arc::new(AtomicBool::new(false));
         note_interrupts(&is_interrupted)?;
         let shows_progress = std::io::stderr().is_terminal();
-        let small = shrink(&scenario, seed, &goal, &mut |size| {
+        let jobs = self.jobs.unwrap_or_else(|| Plan::of(0..0).jobs);
+        let small = shrink_with_jobs(&scenario, seed, &goal, jobs, &mut |size| {
             if shows_progress {
                 let _ = write!(std::io::stderr().lock(), "\r\x1b[K{}", told(size));
             }
@@ -68,8 +75,11 @@ impl Shrink {
         if shows_progress {
             let _ = write!(std::io::stderr().lock(), "\r\x1b[K");
         }
-        let small = small.map_err(|error| Problem::new(error.to_string()))?;
+        let small = small.map_err(|error| problem(&error, &goal))?;
         let _ = writeln!(std::io::stderr().lock(), "Shrank the run from {} events to {}", small.before, told(&small.size));
+        for note in &small.notes {
+            let _ = writeln!(std::io::stderr().lock(), "{note}");
+        }
         match &self.output {
             None => output::print(&small.scenario.text),
             Some(file) => {
@@ -103,9 +113,8 @@ impl Shrink {
             return Ok(Goal::Violated(name.clone()));
         }
         let outcome = Trial::of(scenario).keep_trace(false).run(seed);
-        // If no check fails the run, use a violation that the scenario expects, because museum scenarios are also worth shrinking.
-        let violated = outcome.checks.iter().find(|check| check.decides && check.status == tribunal::Status::Violated);
-        let first = trial::failures(scenario, &outcome.checks).next().or(violated);
+        // If no check fails the run, use an expected or advisory violation, because museum scenarios are also worth shrinking.
+        let first = trial::failures(scenario, &outcome.checks).next().or_else(|| main_violation(scenario, &outcome.checks));
         let first = first.ok_or_else(|| {
             let help = "to shrink a run that violates no guarantee, use `--lost`, `--duplicates` or `--waited 10s`";
             Problem::with_help(format!("seed {seed:#x} of {} violates no check", scenario.name), help)
@@ -114,8 +123,34 @@ impl Shrink {
     }
 }
 
+/// Returns the violation that a command analyzes by default. A shrunk scenario is named after the check that it was shrunk for, so
+/// that check comes first. The checks that affect the verdict come next, followed by the advisory checks.
+pub(super) fn main_violation<'a>(scenario: &Scenario, checks: &'a [CheckResult]) -> Option<&'a CheckResult> {
+    let violated = checks.iter().filter(|check| check.status == Status::Violated);
+    violated.min_by_key(|check| (check.name != scenario.name, !check.decides))
+}
+
+fn problem(error: &ShrinkError, goal: &Goal) -> Problem {
+    let ShrinkError::NotShown { seed, shows } = error else { return Problem::new(error.to_string()) };
+    let message = match goal {
+        Goal::Violated(_) => return Problem::new(error.to_string()),
+        Goal::Lost => format!("no record is lost with seed {seed:#x}"),
+        Goal::Twice => format!("no record is stored or consumed more than once with seed {seed:#x}"),
+        Goal::Waited(length) => {
+            format!("no client waits for {} or longer with seed {seed:#x}", (*length).max(Duration::from_secs(1)))
+        }
+    };
+    match shows.as_slice() {
+        [] => Problem::new(message),
+        shows => Problem::with_help(message, format!("the run violates {}", shows.join(", "))),
+    }
+}
+
 fn told(size: &Size) -> String {
-    let Size { events, faults, clients, runs } = size;
-    let [faults, clients] = [(faults, "fault"), (clients, "client")].map(|(count, what)| counted(*count as u64, what));
-    format!("{events} events, {faults} and {clients} after {}", counted(*runs, "run"))
+    let Size { events, faults, random_faults, pins, clients, runs } = *size;
+    let count = |count: usize, what: &str| counted(count as u64, what);
+    let random = if random_faults > 0 { format!(" ({random_faults} generated by [chaos])") } else { String::new() };
+    let pins = if pins > 0 { format!(", {}", count(pins, "pinned choice")) } else { String::new() };
+    let (faults, clients) = (count(faults, "fault"), count(clients, "client"));
+    format!("{events} events, {faults}{random}{pins} and {clients} after {}", counted(runs, "run"))
 }

@@ -499,17 +499,21 @@ fn a_recording_without_frames_or_a_place_to_write_is_refused() {
 #[test]
 fn a_failing_run_is_made_small_and_the_file_shows_it() {
     let file = scratch("small").join("small.toml");
-    let small = tribunal(&["shrink", "06-lost-ack", "--lost", "-o", &file.to_string_lossy()]);
+    let small = tribunal(&["shrink", "06-lost-ack", "--lost", "--jobs", "2", "-o", &file.to_string_lossy()]);
     assert_eq!((status(&small), printed(&small).contains("2 faults and 1 client")), (0, true), "{}", printed(&small));
     let again = tribunal(&["run", &file.to_string_lossy(), "--quiet"]);
     assert_eq!(status(&again), 0, "{}", printed(&again));
 
-    let doomed = tribunal(&["explain", &file.to_string_lossy(), "--doom"]);
+    let doomed = tribunal(&["explain", &file.to_string_lossy(), "--doom", "--jobs", "2"]);
     assert_eq!((status(&doomed), printed(&doomed).contains("20  ████")), (0, true), "{}", printed(&doomed));
 
     let unknown = tribunal(&["shrink", "06-lost-ack", "--check", "acks-al-durable"]);
     assert_eq!(status(&unknown), 2);
     assert!(printed(&unknown).contains("(did you mean `acks-all-durable`?)"), "{}", printed(&unknown));
+    let advisory = tribunal(&["shrink", "11-clock-skew"]);
+    assert!(status(&advisory) == 0 && printed(&advisory).contains("name = \"healthy\""), "{}", printed(&advisory));
+    let nothing_lost = tribunal(&["shrink", "01-one-log", "--lost"]);
+    assert!(status(&nothing_lost) == 2 && printed(&nothing_lost).contains("no record is lost"), "{}", printed(&nothing_lost));
     let calm = tribunal(&["shrink", "01-one-log"]);
     assert_eq!(status(&calm), 2);
     assert!(printed(&calm).contains("violates no check"), "{}", printed(&calm));
