@@ -174,7 +174,8 @@ fn a_wait_disappears_without_the_remaining_faults() {
 fn a_wait_that_no_fault_causes_is_shrunk_without_faults_and_with_a_note() {
     let text = PAUSED_COORDINATOR.replace("brokers = 3", "brokers = 2").replace("factor = 3", "factor = 2");
     let length = Duration::from_secs(20);
-    let (small, _) = shrink_and_run(&read(&text.replace("coordinator(packers)", "b1").replace("30s", "1s")), 1, &Goal::Waited(length));
+    let (small, _) =
+        shrink_and_run(&read(&text.replace("coordinator(packers)", "b1").replace("30s", "1s")), 1, &Goal::Waited(length));
     assert!(small.size.faults == 0 && longest_wait(&small.scenario) >= length, "{}", small.scenario.text);
     assert!(small.notes.iter().any(|note| note.starts_with("No fault causes this wait")), "{:?}", small.notes);
 }
