@@ -251,7 +251,7 @@ impl Wait {
     }
 
     /// Returns whether the wait is gone in `control`, which is a run without faults. A wait that falls just short of `length` does
-    /// not count as gone, because the faults would then only prolong a wait that has another cause.
+    /// not count as gone, because the faults would then only prolong a wait with a different cause.
     fn is_absent_from(&self, control: &Ran) -> bool {
         let allowed = self.without_faults.max(Duration(self.length.0 / 2));
         control.wait_of(&self.waiter).length <= allowed && (self.any_waits_without_faults || !control.has_wait(self.length))
