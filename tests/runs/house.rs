@@ -66,8 +66,8 @@ const EXCEPTIONS: &[(&str, &str)] = &[("config", "event"), ("record", "event"), 
 /// The file that holds the deprecated re-exports of modules that have moved to higher layers.
 const MOVED: &str = "../src/compat.rs";
 
-/// The only files that may use madsim, threads or the wall clock.
-const HOSTS: &[&str] = &["src/sim/host", "src/trial/explore", "src/service"];
+/// The only files that may use madsim, threads or the wall clock. `test_output` reads the name of the test's thread.
+const HOSTS: &[&str] = &["src/sim/host", "src/trial/explore", "src/service", "src/trial/test_output"];
 
 #[test]
 fn a_module_imports_only_from_lower_layers() {

@@ -10,6 +10,7 @@ mod determinism;
 mod doom;
 mod encodings;
 mod fold;
+mod group_failures;
 mod guides;
 mod healthy;
 mod history;

@@ -90,7 +90,7 @@ pub const RULES: &[Rule] = &[
         failure: Some("unknown-group"),
         // The parser rejects a group that no simulated consumer declares, so this group has a consumer that starts too late.
         tables: "[[faults]]\nafter = \"4 records in orders\"\npause = \"coordinator(audit)\"\nresume-after = \"10ms\"\n\
-            [[consumers]]\nid = \"auditor\"\ngroup = \"audit\"\ntopics = [\"orders\"]\nstart = \"1min\"",
+            [[consumers]]\nid = \"auditor\"\ngroup = \"audit\"\ntopics = [\"orders\"]\nstart = \"14s\"",
         ..STEADY
     },
     Rule { name: "wrong-count", failure: Some("wrong-count"), expect: "counts = { acked = \"= 5\" }", ..STEADY },

@@ -124,7 +124,12 @@ impl Verdict {
         const UNTRIED: &str = "had no effect, because no later request needed the affected permission and no client \
             reauthenticated. Open connections stay authenticated unless connections.max.reauth.ms expires their sessions";
         let is_in_time = |fault: &FaultIndex| findings.struck.contains(fault) && !findings.too_early.contains(fault);
+        let between_clusters = evidence.scenario.map(Scenario::line_faults).unwrap_or_default();
         for (index, fault) in faults::indexed(evidence.faults) {
+            // A fault on the link between two clusters may affect only the other cluster's messages, so the test of both decides.
+            if between_clusters.contains_key(&index) && is_in_time(&index) {
+                continue;
+            }
             let effect = evidence.effects.get(usize::from(index.0)).map(|fault| fault.effect).unwrap_or_default();
             let why = match fault.action {
                 FaultAction::Answer(_) => None,

@@ -30,10 +30,11 @@ pub(crate) fn json(verdict: &Verdict) -> Value {
     })
 }
 
-/// Returns the failures that a report must show before anything else. The report explains a violated check further down, so such a
-/// failure comes first only if the exit status does not reveal it.
+/// Returns the failures that a report must show before anything else. The report lists the violated checks further down, so the
+/// first of them comes first only if the exit status does not reveal it.
 pub(crate) fn leading_problems(verdict: &Verdict) -> impl Iterator<Item = String> {
-    let leading = verdict.failures.iter().filter(|failure| !failure.is_violated_check() || !failure.is_binding);
+    let violation = verdict.failures.iter().find(|failure| failure.is_violated_check() && !failure.is_binding);
+    let leading = violation.into_iter().chain(verdict.failures.iter().filter(|failure| !failure.is_violated_check()));
     leading.map(|failure| match failure.is_violated_check() {
         true => format!("{}: {}", failure.summary, in_line(&failure.detail)),
         false if failure.subject.is_empty() => in_line(&failure.summary).into_owned(),

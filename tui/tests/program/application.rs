@@ -21,7 +21,7 @@ fn send_until_acknowledged(arguments: &[&str]) -> (Option<i32>, String) {
     let scenario = std::env::temp_dir().join(format!("tribunal-application-{process}-{test:?}.toml"));
     std::fs::write(
         &scenario,
-        "name = \"topic\"\nduration = \"1min\"\ncluster = { brokers = 3 }\ntopics = [{ name = \"orders\", replication-factor = 3 }]\n",
+        "name = \"topic\"\nduration = \"1min\"\ncluster = { brokers = 3 }\ntopics = [{ name = \"orders\", replication-factor = 3 }, { name = \"parcels\" }]\n",
     )
     .expect("it can be written");
     // The command prints the bootstrap addresses and exits when its input is closed.
@@ -83,6 +83,8 @@ fn a_test_expects_a_number_of_records_and_one_result_for_each() {
     let (status, verdict) = send_until_acknowledged(&["--each", "orders=parcels"]);
     let expected = "expected one record in parcels for each record in orders";
     assert!(status == Some(1) && verdict.contains(expected) && verdict.contains("1 missing (hello)"), "{verdict}");
+    let (status, verdict) = send_until_acknowledged(&["--count", "order=0"]);
+    assert!(status == Some(1) && verdict.contains("there is no topic `order` (did you mean `orders`?)"), "{verdict}");
     let (status, verdict) = send_until_acknowledged(&["--each", "parcels=orders"]);
     assert!(
         status == Some(1) && verdict.contains("parcels has no records, so there is nothing to compare with orders"),

@@ -219,7 +219,7 @@ fn save_notes_the_checks_that_a_session_violates() {
     let printed = shell(&["--seed", "3"], &lines);
     assert_eq!(printed.matches("Saved the session").count(), 2, "{printed}");
     assert_eq!(
-        printed.matches("note: the session violates acks-all-durable").count(),
+        printed.matches("session violated the check acks-all-durable").count(),
         1,
         "it does when the power has failed: {printed}"
     );
