@@ -90,7 +90,7 @@ pub const RULES: &[Rule] = &[
         failure: Some("unknown-group"),
         // The parser rejects a group that no simulated consumer declares, so this group has a consumer that starts too late.
         tables: "[[faults]]\nafter = \"4 records in orders\"\npause = \"coordinator(audit)\"\nresume-after = \"10ms\"\n\
-            [[consumers]]\nid = \"auditor\"\ngroup = \"audit\"\ntopics = [\"orders\"]\nstart = \"14s\"",
+            [[consumers]]\nid = \"auditor\"\ngroup = \"audit\"\ntopics = [\"orders\"]\nstart = \"13.99999s\"",
         ..STEADY
     },
     Rule { name: "wrong-count", failure: Some("wrong-count"), expect: "counts = { acked = \"= 5\" }", ..STEADY },
@@ -156,9 +156,9 @@ config = {{ "retention.ms" = {retention} }}
 
     /// Returns the tables that implement the workload with a simulated producer, and with a simulated consumer or a service.
     fn simulated_clients(&self, clients: Clients) -> String {
-        let times: &[&str] = if self.workload == Workload::Idle { &["14s"] } else { &["4s", "6s", "6.1s", "12s"] };
+        let times: &[&str] = if self.workload == Workload::Idle { &["13.99999s"] } else { &["4s", "6s", "6.1s", "12s"] };
         let sends: Vec<String> = times.iter().map(|at| format!("{{ at = \"{at}\", value = \"order at {at}\" }}")).collect();
-        let start = if self.workload == Workload::Idle { "14s" } else { "0s" };
+        let start = if self.workload == Workload::Idle { "13.99999s" } else { "0s" };
         let mut text =
             format!("[[producers]]\nid = \"shop\"\ntopic = \"orders\"\nstart = \"{start}\"\nsend = [{}]\n", sends.join(", "));
         text += &match clients {

@@ -57,5 +57,5 @@ fn a_failing_scenario_is_made_small_with_its_service() {
     let message = message.expect_err("it loses orders").downcast::<String>().expect("a text");
     assert!(message.starts_with("each: expected at least one record in `reserved` for each record in `orders`"), "{message}");
     assert!(message.contains("crash = \"stock\"") && !message.contains("pause = ") && !message.contains("cut = "), "{message}");
-    assert!(message.contains("\n  tribunal watch ") && message.ends_with("-each.trace"), "{message}");
+    assert!(message.contains("\n  tribunal watch ") && message.contains("-each.trace --at "), "{message}");
 }

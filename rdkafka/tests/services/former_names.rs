@@ -50,7 +50,7 @@ fn a_service_test_accepts_the_former_names() {
         let service = tribunal::service("worker", |env: Env| async move {
             assert_eq!((env.life(), env.incarnation()), (1, 1));
         });
-        service.allow("again").allow("doubled").allow("disorder").settling(Duration::from_secs(1))
+        service.allow("idle").allow("again").allow("doubled").allow("disorder").settling(Duration::from_secs(1))
     };
     assert_eq!(failed_check(trial().kept(&orders(), 0..1)), None);
     assert_eq!(failed_check(trial().kept_with(&orders(), 0..1, || AlwaysFails)), Some("always-fails"));

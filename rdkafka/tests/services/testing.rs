@@ -173,5 +173,5 @@ fn runs_without_a_case_are_no_success() {
     assert_eq!(own, "one partition/only: no run exercised this check, so nothing was tested");
     let idle = tribunal::service("idle", async |_| {});
     let service = said(idle.check_seeds(&quiet, 0..2));
-    assert_eq!(service, "service: no record was written and no consumer group was active, so nothing was tested");
+    assert_eq!(service, "service: `idle` neither produced nor consumed a record, so nothing was tested");
 }

@@ -7,7 +7,7 @@ use rdkafka::consumer::{CommitMode, Consumer as _, StreamConsumer};
 use rdkafka::error::KafkaResult;
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use tribunal::service::{Env, service};
-use tribunal::{Batch, Duration, FailureKind, Scenario, Trace, Verdict, testing};
+use tribunal::{Batch, ClientFact, Duration, Fact, FailureKind, LogFact, ProcessId, Scenario, Trace, Verdict, testing};
 
 use crate::verdict_rules::{Clients, Rule, Workload, rules_for};
 
@@ -128,7 +128,11 @@ fn records_of_two_incarnations_have_no_order() {
     let scenario = Scenario::builder("late").duration(Duration::from_secs(6)).service("shop");
     let scenario = scenario.toml("topics = [{ name = \"orders\", assignment = [[1]] }]").toml(faults).build().expect("it is valid");
     let ran = service("shop", send_one).run(&scenario, 1);
-    assert!(ran.outcome.account.is_some_and(|summary| summary.producers[0].stored_late == 1), "the record must be stored late");
+    let appended = ran.outcome.events().iter().filter_map(|event| match &event.fact {
+        Fact::Log(LogFact::RecordsAppended { batch, .. }) if matches!(event.process, ProcessId::Broker(_)) => batch.records.first()?.key.clone(),
+        _ => None,
+    });
+    assert_eq!(appended.collect::<Vec<_>>(), ["first", "incarnation 2", "incarnation 1"]);
     assert_eq!(ran.failures, []);
 }
 
@@ -155,5 +159,5 @@ fn each_test_and_seed_has_a_trace_that_opens_at_the_failure() {
     let ((file, step), (other_file, _)) = (watched(&first), watched(&second));
     assert_ne!(file, other_file);
     let trace = Trace::read(file.as_ref()).expect("the trace was written");
-    assert!(matches!(trace.events[step].fact, tribunal::Fact::Client(tribunal::ClientFact::SendInvoked { .. })));
+    assert!(matches!(trace.events[step].fact, Fact::Client(ClientFact::SendInvoked { .. })));
 }
