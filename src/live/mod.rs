@@ -18,6 +18,7 @@ pub mod replay;
 mod script;
 mod sent;
 mod session_file;
+mod startup;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -25,7 +26,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::error::ErrorCode;
-use crate::event::{ClientFact, ControllerFact, Event, Fact, FaultFact, Names, SentRecord};
+use crate::event::{ClientFact, Event, Fact, FaultFact, Names, SentRecord};
 use crate::ids::{BrokerId, BrokerSet, Digest, Offset, ProcessId, Step, TopicPartition};
 use crate::protocol::Response;
 use crate::record::{Record, RecordBatch};
@@ -50,8 +51,6 @@ use session_file::SessionWriter;
 /// The maximum time that a command waits for its result. By default, all client timeouts are shorter than this limit. For example,
 /// a producer times out after `max.block.ms` plus `delivery.timeout.ms`, which is three minutes.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(200);
-/// The maximum time to wait for all brokers in a new cluster to be unfenced.
-const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A running cluster that accepts commands.
 pub struct Live {
@@ -167,14 +166,7 @@ impl Live {
             writer: None,
             fetched: BTreeMap::new(),
         };
-        let mut up = BrokerSet::EMPTY;
-        // Wait for all brokers, because a topic created earlier might not have enough brokers for its replicas.
-        live.run_until(Instant::ZERO.plus(STARTUP_TIMEOUT), |event| {
-            if let Fact::Controller(ControllerFact::BrokerUnfenced { broker, .. }) = &event.fact {
-                up = up.with(*broker);
-            }
-            up.len() == usize::from(scenario.cluster.brokers)
-        });
+        live.wait_for_startup(&scenario);
         Ok(live)
     }
 

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use super::outside::run_facts;
-use super::session_file::{BYTES_MAX, KIND, SessionPart, check_value};
+use super::session_file::{BYTES_MAX, FORMAT_1, KIND, SessionPart, check_value};
 use crate::event::canonical::Field as _;
 use crate::event::{Fact, LogFact, ReplicaFact, WorldFact};
 use crate::ids::Step;
@@ -19,7 +19,7 @@ use crate::sim::assertion::guarded;
 use crate::sim::inputs::WorldInput;
 use crate::sim::world::{LocatedEvent, World};
 use crate::time::Instant;
-use crate::trace::sealed::{self, CHECKSUM_BYTES, Unsealed};
+use crate::trace::sealed::{self, CHECKSUM_BYTES, Kind, Unsealed};
 use crate::trace::stream::ends;
 use crate::trace::{PROGRAM, Recorder, Trace};
 
@@ -30,8 +30,8 @@ pub enum SessionError {
     Unreadable(String),
     #[error("not a session file: expected the file to start with `TRIBSESS`")]
     OtherKind,
-    #[error("unsupported session file format {format} (written by tribunal {written_by}): tribunal {PROGRAM} reads format \
-     {}", KIND.format)]
+    #[error("unsupported session file format {format} (written by tribunal {written_by}): tribunal {PROGRAM} reads formats \
+     up to {}", KIND.format)]
     OtherFormat { format: u32, written_by: String },
     #[error("the file exceeds the maximum size of a session file")]
     TooLarge,
@@ -47,6 +47,7 @@ pub enum SessionError {
 pub struct SessionFile {
     /// The version of Tribunal that recorded the session. Replaying the session with another version may produce different events.
     pub written_by: String,
+    kind: Kind,
     body: Bytes,
 }
 
@@ -84,7 +85,11 @@ impl SessionFile {
         if bytes.len() as u64 > bytes_max {
             return Err(SessionError::TooLarge);
         }
-        let (written_by, body) = sealed::body(&bytes, KIND).map_err(|error| match error {
+        let (kind, unsealed) = match sealed::body(&bytes, KIND) {
+            Err(Unsealed::OtherFormat { format: 1, .. }) => (FORMAT_1, sealed::body(&bytes, FORMAT_1)),
+            unsealed => (KIND, unsealed),
+        };
+        let (written_by, body) = unsealed.map_err(|error| match error {
             Unsealed::OtherKind => SessionError::OtherKind,
             Unsealed::OtherFormat { format, written_by } => SessionError::OtherFormat { format, written_by },
             Unsealed::Truncated { has, wants } => SessionError::Truncated { has, wants },
@@ -92,7 +97,7 @@ impl SessionFile {
         })?;
         let head = bytes.len() - CHECKSUM_BYTES - body.len();
         let body = head..head + body.len();
-        Ok(Self { written_by, body: Bytes::from(bytes).slice(body) })
+        Ok(Self { written_by, kind, body: Bytes::from(bytes).slice(body) })
     }
 
     /// Replays the session. Returns [`SessionError::Damaged`] if the recorded inputs are invalid.
@@ -110,7 +115,10 @@ impl SessionFile {
             return Err("the recording does not start with a scenario".to_owned());
         };
         let scenario = read(&text)?;
-        let world = World::new(&scenario, seed, &[], true);
+        let mut world = World::new(&scenario, seed, &[], true);
+        if self.kind == FORMAT_1 {
+            world.start_as_in_format_1(&scenario);
+        }
         let mut replayed =
             Replayed { world, events: Vec::new(), unchecked: VecDeque::new(), checked: Vec::new(), buffer: Vec::new() };
         let mut difference = None;

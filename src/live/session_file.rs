@@ -19,7 +19,9 @@ use crate::time::Instant;
 use crate::trace::PROGRAM;
 use crate::trace::sealed::{Kind, SealedFile};
 
-pub(super) const KIND: Kind = Kind { magic: b"TRIBSESS", format: 1 };
+pub(super) const KIND: Kind = Kind { magic: b"TRIBSESS", format: 2 };
+/// Format 1 has the same encoding as format 2, but its sessions create their topics without waiting for the brokers.
+pub(super) const FORMAT_1: Kind = Kind { format: 1, ..KIND };
 
 /// The maximum size of a session file's body, in bytes. A replay loads the entire body into memory.
 pub(super) const BYTES_MAX: u64 = 512 << 20;

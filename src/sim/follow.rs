@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::process::ProcessIndex;
 use super::world::World;
-use crate::event::{ClientFact, ControllerFact, Event, Fact, LogFact, QuorumRole, RaftFact, ReplicaFact};
+use crate::event::{ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, QuorumRole, RaftFact, ReplicaFact};
 use crate::ids::ProcessId;
 
 impl World {
@@ -29,7 +29,10 @@ impl World {
 
     fn follow_controller(&mut self, fact: &ControllerFact) {
         match fact {
-            ControllerFact::TopicCreated { topic } => Arc::make_mut(&mut self.roles).create_topic(topic),
+            ControllerFact::TopicCreated { topic } => {
+                Arc::make_mut(&mut self.roles).create_topic(topic);
+                self.startup.note_topic(&topic.name);
+            }
             ControllerFact::TopicDeleted { topic } => Arc::make_mut(&mut self.roles).delete_topic(*topic),
             ControllerFact::PartitionChanged { partition, now } => {
                 Arc::make_mut(&mut self.roles).change_partition(*partition, now);
@@ -57,9 +60,15 @@ impl World {
     }
 
     fn follow_client(&mut self, index: ProcessIndex, fact: &ClientFact) {
-        if let ClientFact::PartitionsAssigned { group, partitions, .. } = fact {
-            let consumer = self.id(index);
-            Arc::make_mut(&mut self.roles).assign(group, partitions, consumer);
+        match fact {
+            ClientFact::PartitionsAssigned { group, partitions, .. } => {
+                let consumer = self.id(index);
+                Arc::make_mut(&mut self.roles).assign(group, partitions, consumer);
+            }
+            ClientFact::AdminAnswered { api: ApiKey::CreateTopics, code: Some(_) } if index == self.setup.admin() => {
+                self.startup.abandon_topics();
+            }
+            _ => {}
         }
     }
 

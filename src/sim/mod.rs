@@ -13,6 +13,7 @@
 //! | [`world`], `queue` | the simulation loop and the event queue |
 //! | `setup`, `event_log`, `growth` | the immutable configuration, the buffered events, and additions to a running simulation |
 //! | `process`, `lifecycle`, `script` | per-process state; starts, crashes and pauses; scripted commands |
+//! | `startup` | the order in which brokers, topics and clients appear at the start of a run |
 //! | `network`, `carry` | connections and message delivery |
 //! | `retransmission`, `connecting` | TCP's behavior under network faults |
 //! | [`clock`], [`disk`] | the clocks and disk of each process |
@@ -48,6 +49,7 @@ mod roles;
 mod script;
 mod service;
 mod setup;
+mod startup;
 pub mod world;
 
 pub use crate::compat::sim::*;

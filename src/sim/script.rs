@@ -74,6 +74,10 @@ impl Script {
         has_new
     }
 
+    pub(super) fn is_before_start(&self) -> bool {
+        !self.is_started
+    }
+
     pub(super) fn is_before_first_command(&self) -> bool {
         self.is_started && self.next_command == 0
     }

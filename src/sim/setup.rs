@@ -11,7 +11,7 @@ use crate::config::{BrokerConfig, ProducerConfig, TopicConfig, TransactionRules}
 use crate::context::Command;
 use crate::controller::records::MetadataRecord;
 use crate::event::{RunFacts, VoterSetFacts};
-use crate::ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
+use crate::ids::{DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
 use crate::node::NodeSetup;
 use crate::protocol::CreateTopicsRequest;
 use crate::scenario::{Chaos, ClockSpec, DiskSpec, Functions, Scenario, run_text};
@@ -38,9 +38,6 @@ pub(super) struct Setup {
     pub is_voter_uuid_on: bool,
     pub topic_defaults: TopicConfig,
     pub end: Instant,
-    /// In a multi-region scenario, topic creation waits for all brokers until this deadline. The wait is
-    /// limited because a broker may never come up.
-    pub topics_wait_until: Instant,
     latency: LatencyTable,
     distances: Option<DistanceTable>,
     pub disk: DiskSpec,
@@ -113,11 +110,6 @@ impl Setup {
             is_voter_uuid_on: scenario.variants.voter_uuid.is_on(),
             topic_defaults: scenario.cluster.topic_defaults.clone(),
             end: Instant::ZERO.plus(scenario.duration),
-            topics_wait_until: if scenario.geography.regions.is_empty() || scenario.topics.is_empty() {
-                Instant::ZERO
-            } else {
-                Instant::ZERO.plus(scenario.admin.request_timeout)
-            },
             disk: scenario.disk,
             chaos: scenario.chaos.clone().filter(|chaos| !chaos.kinds.is_empty()),
             spares_single_copies: scenario.spares_single_copies,
@@ -185,10 +177,20 @@ impl Setup {
         VoterSetFacts { offset: Offset::ZERO, epoch: LeaderEpoch::ZERO, voters: voters.collect() }
     }
 
-    /// Returns the brokers that start at time zero.
-    pub(super) fn first_brokers(&self) -> impl Iterator<Item = BrokerId> {
-        let first = self.processes.iter().filter(|process| process.plan.start == Instant::ZERO);
-        first.filter_map(|process| if let ProcessId::Broker(broker) = process.id { Some(broker) } else { None })
+    /// Returns whether a process is a producer or consumer that may request topic metadata. The idle consumers that represent
+    /// external clients never do.
+    pub(super) fn uses_topics(&self, index: ProcessIndex) -> bool {
+        let process = self.process(index);
+        match &process.setup {
+            ProcessSetup::Producer(_) => true,
+            ProcessSetup::Consumer(setup) => {
+                !(setup.assign.is_empty()
+                    && setup.subscribe.is_empty()
+                    && setup.pattern.is_none()
+                    && process.plan.commands.is_empty())
+            }
+            ProcessSetup::Node(_) | ProcessSetup::Admin(_) | ProcessSetup::Service(_) => false,
+        }
     }
 
     pub(super) fn broker_count(&self) -> u16 {
@@ -334,8 +336,8 @@ fn clients(scenario: &Scenario) -> Vec<ProcessSpec> {
 /// The maximum number of partitions that Kafka creates in one request.
 const PARTITIONS_PER_REQUEST: u32 = 10_000;
 
-/// Returns the admin client's commands. The first commands create the scenario's topics at time zero, using as few requests as
-/// possible.
+/// Returns the admin client's commands. The first commands create the scenario's topics as soon as the brokers are up (see
+/// `startup`), using as few requests as possible.
 fn admin_commands(scenario: &Scenario) -> Vec<(Instant, Command)> {
     let timeout = scenario.admin.request_timeout.min(Duration::from_secs(86_400));
     let mut requests: Vec<CreateTopicsRequest> = Vec::new();

@@ -27,6 +27,7 @@ use super::queue::{Due, EventQueue, Timer};
 use super::roles::Roles;
 use super::script::{Script, ScriptStep};
 use super::setup::Setup;
+use super::startup::{POLL_INTERVAL, Startup};
 use crate::choice::{ChoiceKind, Choices, Pin, Subject};
 use crate::context::{Context, Effect, Input, Machine, Message, Moment, Outbox};
 use crate::event::{Event, Fact, FaultIndex, WorldFact};
@@ -64,6 +65,7 @@ pub struct World {
     pub(super) roles: Arc<Roles>,
     pub(super) slots: Slots,
     pub(super) scripts: Vec<Script>,
+    pub(super) startup: Startup,
     pub(super) events: EventLog,
     pub(super) outside: Outside,
     /// The authentication state, which is boxed because most runs do not enable security.
@@ -158,6 +160,7 @@ impl World {
             roles: Arc::new(Roles::new(setup.first_voters())),
             slots: setup.slots(),
             scripts: setup.scripts(),
+            startup: Startup::new(scenario),
             events: EventLog::new(),
             outside: Outside::default(),
             handshakes: Handshakes::of(scenario),
@@ -443,18 +446,9 @@ impl World {
         }
     }
 
-    /// Returns whether the admin client must delay creating the scenario's topics. Brokers far from the controller are unfenced
-    /// last, so a topic created too early would have all of its leaders in one region.
-    fn waits_for_brokers(&self, index: ProcessIndex) -> bool {
-        self.now < self.setup.topics_wait_until
-            && index == self.setup.admin()
-            && self.scripts.get(index.as_usize()).is_some_and(Script::is_before_first_command)
-            && self.setup.first_brokers().any(|broker| !self.roles.is_unfenced(broker))
-    }
-
     fn run_script(&mut self, index: ProcessIndex) -> Option<Turn> {
-        if self.waits_for_brokers(index) {
-            self.queue.set(index, Timer::Script, self.now.plus(Duration::from_millis(1)));
+        if self.waits_for_startup(index) {
+            self.queue.set(index, Timer::Script, self.now.plus(POLL_INTERVAL));
             return None;
         }
         let process = self.id(index);

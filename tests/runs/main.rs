@@ -35,4 +35,5 @@ mod scenario_settings;
 mod scenarios;
 mod security;
 mod shrink;
+mod startup;
 mod transactions_as_kafka;

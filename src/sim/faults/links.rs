@@ -83,6 +83,12 @@ impl LinkFaults {
         self.0.iter().find(|other| other.effect == LinkEffect::Cut && other.holds(from, to)).map(|cut| cut.fault)
     }
 
+    /// Returns whether a fault drops every message in at least one direction between two processes.
+    pub(in crate::sim) fn separates(&self, one: ProcessIndex, other: ProcessIndex) -> bool {
+        let mut total = self.0.iter().filter(|fault| matches!(fault.effect, LinkEffect::Cut | LinkEffect::Loss(1_000_000..)));
+        total.any(|fault| fault.only.is_none() && (fault.holds(one, other) || fault.holds(other, one)))
+    }
+
     /// Returns the combined effect of the active link faults, other than network partitions, on a message. `message` is `None` for
     /// a connection reset.
     #[inline]

@@ -99,6 +99,14 @@ fn a_session_from_its_file_has_the_same_events() {
     fs::remove_file(path).expect("it is there");
 }
 
+#[test]
+fn a_session_of_format_1_replays_with_its_own_startup_order() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("promises/format-1.session");
+    let replay = SessionFile::read(&path).and_then(|session| session.replay()).expect("the file is a session");
+    assert_eq!(replay.difference, None);
+    assert!(replay.trace.events.iter().any(|event| event.fact.name() == "TopicCreated"));
+}
+
 /// Builds a session file with a different body and a valid checksum.
 fn sealed(head: &[u8], body: &[u8]) -> Vec<u8> {
     [head, &(body.len() as u64).to_le_bytes(), body, &xxh64(body, 0).to_le_bytes()].concat()
@@ -122,7 +130,7 @@ fn a_file_that_is_no_whole_session_is_refused() {
         changed[index] ^= value;
         changed
     };
-    assert!(matches!(read(&changed(8, 64)), Err(SessionError::OtherFormat { format: 65, .. })));
+    assert!(matches!(read(&changed(8, 64)), Err(SessionError::OtherFormat { format: 66, .. })));
     assert!(matches!(read(&changed(bytes.len() / 2, 1)), Err(SessionError::Damaged(_))));
 
     // Test a file body that has a valid checksum but does not contain a valid session.

@@ -1,0 +1,108 @@
+//! Tests the order at the start of a run: the brokers come up, the topics are created, and then the clients use them.
+#![allow(clippy::expect_used, reason = "a test fails if an expected event is missing")]
+
+use std::collections::BTreeSet;
+
+use tribunal::event::{ControllerFact, Event, Fact, WorldFact};
+use tribunal::ids::ProcessId;
+use tribunal::live::{ClusterText, Live};
+use tribunal::scenario::Scenario;
+use tribunal::time::{Instant, Timestamp};
+use tribunal::trial::Trial;
+
+const AUTO_CREATE: &str = r#"cluster = { brokers = 3, config = { "auto.create.topics.enable" = true } }
+topics = [{ name = "orders", partitions = 3, replication-factor = 3 }]
+producers = [{ id = "shop", topic = "orders", send = [{ at = "0s", value = "a pan" }] }]
+consumers = [{ id = "billing", group = "g", topics = ["orders"] }]
+"#;
+
+fn scenario(duration: &str, body: &str) -> Scenario {
+    let text = format!("name = \"startup\"\nedition = 2\nprofile = \"kafka\"\nduration = \"{duration}\"\n{body}");
+    Scenario::read(&text, "startup.toml").unwrap_or_else(|error| panic!("{error}"))
+}
+
+fn events(scenario: &Scenario, seed: u64) -> Vec<Event> {
+    Trial::of(scenario).run(seed).trace.expect("the trace was kept").events
+}
+
+/// Returns the first leader and the number of replicas of each partition of the first topic.
+fn first_partitions(events: &[Event]) -> Vec<(Option<u16>, usize)> {
+    let topic = events.iter().find_map(|event| match &event.fact {
+        Fact::Controller(ControllerFact::TopicCreated { topic }) => Some(topic.id),
+        _ => None,
+    });
+    let mut seen = BTreeSet::new();
+    let partitions = events.iter().filter_map(|event| match &event.fact {
+        Fact::Controller(ControllerFact::PartitionChanged { partition, now }) if Some(partition.topic) == topic => {
+            seen.insert(*partition).then(|| (now.leader.map(|leader| leader.0), now.replicas.len()))
+        }
+        _ => None,
+    });
+    partitions.collect()
+}
+
+fn created_at(events: &[Event]) -> Instant {
+    let created = events.iter().find(|event| matches!(event.fact, Fact::Controller(ControllerFact::TopicCreated { .. })));
+    created.expect("the topic was created").at
+}
+
+fn started_at(scenario: &Scenario, events: &[Event]) -> Option<Instant> {
+    let producer: ProcessId = scenario.producers.first()?.setup.process;
+    let is_start =
+        |event: &&Event| event.process == producer && matches!(event.fact, Fact::World(WorldFact::ProcessStarted { .. }));
+    events.iter().find(is_start).map(|event| event.at)
+}
+
+#[test]
+fn a_client_does_not_auto_create_a_topic_of_the_scenario() {
+    let scenario = scenario("5s", AUTO_CREATE);
+    for seed in 0..20 {
+        let events = events(&scenario, seed);
+        let replicas: Vec<usize> = first_partitions(&events).into_iter().map(|(_, replicas)| replicas).collect();
+        assert_eq!(replicas, [3, 3, 3], "seed {seed}");
+        assert!(events.iter().any(|event| event.fact.name() == "SendAcknowledged"), "seed {seed}: the early record is still sent");
+    }
+}
+
+#[test]
+fn every_broker_leads_its_share_of_a_new_topic() {
+    let cluster = "cluster = { brokers = 3, controllers = 3 }\n";
+    for topic in ["partitions = 3, replication-factor = 3", "partitions = 3", "assignment = [[1, 2], [2, 3], [3, 1]]"] {
+        let scenario = scenario("10s", &format!("{cluster}topics = [{{ name = \"clicks\", {topic} }}]"));
+        for seed in 0..30 {
+            let mut leaders: Vec<_> = first_partitions(&events(&scenario, seed)).into_iter().map(|(leader, _)| leader).collect();
+            leaders.sort_unstable();
+            assert_eq!(leaders, [Some(1), Some(2), Some(3)], "{topic}, seed {seed}");
+        }
+    }
+}
+
+#[test]
+fn topics_do_not_wait_for_a_broker_that_a_fault_keeps_fenced() {
+    for fault in ["crash = \"b3\"", "pause = \"b3\", heal = \"never\"", "cut = [\"b3\", \"k1\"], heal = \"never\""] {
+        let body =
+            format!("cluster = {{ brokers = 3 }}\ntopics = [{{ name = \"orders\" }}]\nfaults = [{{ at = \"1ms\", {fault} }}]");
+        // Without randomness, the admin client sends its requests to b1, so a paused b3 does not delay them.
+        let scenario = scenario("40s", &format!("randomness = \"none\"\n{body}"));
+        assert!(created_at(&events(&scenario, 1)) < Instant(5_000_000), "{fault}");
+    }
+}
+
+#[test]
+fn clients_start_even_if_the_topics_cannot_be_created() {
+    for victim in ["b3", "admin"] {
+        let scenario = scenario("100s", &format!("{AUTO_CREATE}faults = [{{ at = \"1ms\", crash = \"{victim}\" }}]"));
+        let started = started_at(&scenario, &events(&scenario, 1));
+        assert!(started.is_some_and(|at| at >= Instant(60_000_000)), "{victim}: {started:?}");
+    }
+}
+
+#[test]
+fn a_served_cluster_has_its_topics_before_it_accepts_clients() {
+    let scenario = scenario("1min", AUTO_CREATE);
+    for seed in 0..10 {
+        let (cluster, _) = ClusterText::served(Some(&scenario), Timestamp::RUN_START).expect("the scenario can be served");
+        let live = Live::start_cluster(seed, cluster).expect("the cluster starts");
+        assert!(live.world().has_topics(["orders"].iter()) && live.now() < Instant(5_000_000), "seed {seed}");
+    }
+}
