@@ -2,6 +2,7 @@
 
 use toml::Table;
 
+use super::named_clients;
 use crate::ids::{BrokerId, ProcessId};
 use crate::scenario::{Line, Scenario, ScenarioError, read_time, time_text};
 use crate::time::{Duration, Timestamp};
@@ -17,8 +18,8 @@ pub struct ClusterText {
     /// The names of the cluster's regions, plus the cluster's own name from the `[line]` table. Faults refer to these names,
     /// so external clients cannot use them.
     pub(super) places: Vec<String>,
-    /// The external clients that the scenario assigns to regions, plus one client that represents the applications at the remote
-    /// end of the inter-cluster link (`[line]`).
+    /// The external clients that the scenario's regions and faults name, plus one client that represents the applications at the
+    /// remote end of the inter-cluster link (`[line]`).
     pub(super) expected: Vec<String>,
     /// The scenario's `[[faults]]` tables as TOML.
     pub(super) faults: String,
@@ -87,7 +88,7 @@ disk = { write = ["0us", "0us"], read = ["0us", "0us"], sync = ["0us", "0us"] }
 
 /// The top-level keys that hold a scenario's metadata, expected results and clients. A session ignores these keys because they do
 /// not describe the cluster.
-const LEFT_OUT: [&str; 17] = [
+const LEFT_OUT: [&str; 18] = [
     "name",
     "kind",
     "story",
@@ -103,6 +104,7 @@ const LEFT_OUT: [&str; 17] = [
     "vary",
     "producers",
     "consumers",
+    "services",
     "admin",
     "clocks",
 ];
@@ -112,11 +114,12 @@ impl ClusterText {
     /// at the time given by `now`.
     ///
     /// Also returns the names of the scenario's clients, which are omitted from the session. Returns an error if the scenario is
-    /// invalid.
+    /// invalid or has a fault that cannot affect an external application.
     pub fn served(scenario: Option<&Scenario>, now: Timestamp) -> Result<(Self, Vec<String>), ScenarioError> {
+        scenario.map_or(Ok(()), named_clients::check)?;
         let text = scenario.map_or(SERVED, |scenario| &scenario.text);
         let mut root: Table = toml::from_str(text).map_err(|error| super::limits::mistake(error.to_string(), None))?;
-        let left_out = ["producers", "consumers"].into_iter().flat_map(|list| {
+        let left_out = ["producers", "consumers", "services"].into_iter().flat_map(|list| {
             let clients = root.get(list).and_then(toml::Value::as_array).cloned().unwrap_or_default();
             clients.into_iter().filter_map(|client| client.get("id")?.as_str().map(str::to_owned))
         });
@@ -138,7 +141,8 @@ impl ClusterText {
                 add_missing(config, &internal);
             }
         }
-        let faults = root.remove("faults");
+        let mut faults = root.remove("faults");
+        let named = faults.as_mut().zip(scenario).map(|(faults, scenario)| named_clients::resolve(faults, scenario));
         let fault_count = faults.as_ref().and_then(toml::Value::as_array).map_or(0, Vec::len);
         let faults = faults.map(|faults| Table::from_iter([("faults".to_owned(), faults)]).to_string()).unwrap_or_default();
         // The expected guarantees are normally derived from the producers' settings, but the settings of external clients are
@@ -147,9 +151,10 @@ impl ClusterText {
         let line = scenario.and_then(|scenario| scenario.geography.line.as_ref());
         root.extend(line.map(|line| ("line".to_owned(), line_table(line))));
         let places = scenario.into_iter().flat_map(|scenario| scenario.geography.places());
+        let applications = applications_in_regions(&root, scenario).into_iter().chain(named.into_iter().flatten());
         let cluster = Self {
             places: places.filter(|place| line.is_none_or(|line| line.to != *place)).map(str::to_owned).collect(),
-            expected: line.map(|line| line.to.clone()).into_iter().chain(applications_in_regions(&root, scenario)).collect(),
+            expected: line.map(|line| line.to.clone()).into_iter().chain(applications).collect(),
             story: "A session of `tribunal serve`.".to_owned(),
             tables: root.to_string(),
             topics: scenario.map_or_else(Vec::new, |scenario| scenario.topics.iter().map(|topic| topic.name.clone()).collect()),

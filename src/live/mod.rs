@@ -12,6 +12,7 @@ mod cluster_text;
 mod fault_text;
 mod limits;
 mod members;
+mod named_clients;
 mod observed;
 pub mod outside;
 pub mod replay;

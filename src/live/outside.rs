@@ -252,7 +252,7 @@ fn targets_of(action: &str) -> Vec<String> {
     }
     let mut found = Vec::new();
     if let Ok(table) = action.parse::<toml::Table>() {
-        ["crash", "pause", "cut", "loss", "delay"]
+        ["crash", "pause", "cut", "loss", "delay", "duplicate"]
             .iter()
             .filter_map(|key| table.get(*key))
             .for_each(|value| strings(value, &mut found));

@@ -154,7 +154,7 @@ impl SessionScript {
         (free.unwrap_or_default(), self.clients.len() + 2)
     }
 
-    /// Creates processes for the external clients that the cluster's regions or response faults refer to. Returns a map from each
+    /// Creates processes for the external clients that the cluster's regions or faults refer to. Returns a map from each
     /// `client.id` to the client's scenario name and process.
     ///
     /// The simulated process for an external client is normally created when the client connects. Creating the process at startup

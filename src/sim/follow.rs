@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::process::ProcessIndex;
 use super::world::World;
-use crate::event::{ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, QuorumRole, RaftFact, ReplicaFact};
+use crate::event::{ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, QuorumRole, RaftFact, ReplicaFact, TransactionFact};
 use crate::ids::ProcessId;
 
 impl World {
@@ -17,6 +17,9 @@ impl World {
             Fact::Controller(fact) => self.follow_controller(fact),
             Fact::Raft(fact) => self.follow_quorum(index, fact),
             Fact::Client(fact) => self.follow_client(index, fact),
+            Fact::Transaction(TransactionFact::TransactionChanged { id, .. }) if !self.roles.has_transactional_id(id) => {
+                Arc::make_mut(&mut self.roles).add_transactional_id(id);
+            }
             Fact::Group(_)
             | Fact::Transaction(_)
             | Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. })

@@ -4,10 +4,11 @@
 //! committed changes. The active controller is the winner of the latest election, and the voters are the latest voter set found in
 //! any log.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
-use crate::event::{GroupId, OFFSETS_TOPIC, PartitionFacts, TopicFacts, VoterSetFacts, offsets_partition};
+use crate::event::{GroupId, OFFSETS_TOPIC, PartitionFacts, TRANSACTIONS_TOPIC, TopicFacts, VoterSetFacts, offsets_partition};
 use crate::ids::{BrokerId, BrokerSet, LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition, VoterKey};
 
 const METADATA: &str = "__cluster_metadata";
@@ -23,6 +24,8 @@ pub(super) struct Roles {
     unfenced: BrokerSet,
     /// The most recent owner of each partition in each consumer group.
     owners: SortedMap<GroupId, SortedMap<TopicPartition, ProcessId>>,
+    /// The transactional IDs that producers have used.
+    transactional_ids: BTreeSet<String>,
 }
 
 impl Roles {
@@ -35,6 +38,7 @@ impl Roles {
             voters: Arc::new(voters),
             unfenced: BrokerSet::EMPTY,
             owners: SortedMap::new(),
+            transactional_ids: BTreeSet::new(),
         }
     }
 
@@ -86,11 +90,30 @@ impl Roles {
 
     /// Returns a group's coordinator, which is the leader of the group's partition in the offsets topic.
     pub(super) fn coordinator(&self, group: &str) -> Option<BrokerId> {
-        let topic = self.topics.get(OFFSETS_TOPIC)?.id;
-        // The partition that stores a group's offsets depends on the offsets topic's partition count, which is why Kafka advises
-        // against changing `offsets.topic.num.partitions`.
+        self.leader_for_key(OFFSETS_TOPIC, group)
+    }
+
+    pub(super) fn has_transactional_id(&self, id: &str) -> bool {
+        self.transactional_ids.contains(id)
+    }
+
+    pub(super) fn add_transactional_id(&mut self, id: &str) {
+        self.transactional_ids.insert(id.to_owned());
+    }
+
+    /// Returns the coordinator of a transactional ID. An ID that no producer has used has no coordinator, so that a fault with a
+    /// misspelled ID does not affect an arbitrary broker.
+    pub(super) fn transaction_coordinator(&self, id: &str) -> Option<BrokerId> {
+        self.leader_for_key(TRANSACTIONS_TOPIC, id).filter(|_| self.has_transactional_id(id))
+    }
+
+    /// Returns the leader of the internal topic's partition that stores a group ID or a transactional ID.
+    fn leader_for_key(&self, name: &str, key: &str) -> Option<BrokerId> {
+        let topic = self.topics.get(name)?.id;
+        // The partition that stores a key depends on the topic's partition count, which is why Kafka advises against changing
+        // `offsets.topic.num.partitions`.
         let count = self.partitions.keys().filter(|partition| partition.topic == topic).count();
-        self.leader(OFFSETS_TOPIC, offsets_partition(group, u32::try_from(count).ok()?))
+        self.leader(name, offsets_partition(key, u32::try_from(count).ok()?))
     }
 
     /// Marks the latest voter set as committed if its record is below the high watermark `end`.

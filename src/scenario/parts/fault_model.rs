@@ -253,6 +253,9 @@ pub enum Role {
     Rack(String),
     /// `coordinator(g1)` selects the broker that leads the group's partition of the offsets topic.
     Coordinator(String),
+    /// `transaction-coordinator(job-0)` selects the broker that leads the transactional ID's partition of the transaction state
+    /// topic. The role selects no process until a producer has used the ID.
+    TransactionCoordinator(String),
     /// `owner(g1 orders-0)` selects the group member that was most recently assigned the partition.
     Owner(String, String, PartitionIndex),
     /// `members(g1)` selects the consumers of a group. If a table defines several consumers with `count`, the table's ID selects
@@ -279,7 +282,12 @@ impl Role {
             | Self::Rack(_)
             | Self::Clients(_)
             | Self::Region(_) => true,
-            Self::Leader(..) | Self::Follower(..) | Self::Controller | Self::Coordinator(_) | Self::Owner(..) => false,
+            Self::Leader(..)
+            | Self::Follower(..)
+            | Self::Controller
+            | Self::Coordinator(_)
+            | Self::TransactionCoordinator(_)
+            | Self::Owner(..) => false,
         }
     }
 }

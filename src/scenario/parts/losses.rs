@@ -49,7 +49,9 @@ fn servers_of(scenario: &Scenario, target: &Target) -> Vec<ProcessId> {
     let brokers = || cluster.servers().filter(|server| matches!(server, ProcessId::Broker(_)));
     match target {
         Target::Process(process) => vec![*process],
-        Target::Role(Role::Leader(..) | Role::Follower(..) | Role::Coordinator(_)) => brokers().take(1).collect(),
+        Target::Role(Role::Leader(..) | Role::Follower(..) | Role::Coordinator(_) | Role::TransactionCoordinator(_)) => {
+            brokers().take(1).collect()
+        }
         Target::Role(Role::Followers(..)) => brokers().collect(),
         // Clients have no disks.
         Target::Role(Role::Clients(_) | Role::Owner(..)) => Vec::new(),

@@ -227,6 +227,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_
             &cluster.config,
             // The producer configurations have not been parsed yet, because the producer tables refer to topics.
             root.get("producers").is_some_and(|item| item.source.text.contains("transactional.id")),
+            has_applications(root),
         ),
         clients,
         has_applications: has_applications(root),

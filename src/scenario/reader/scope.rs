@@ -1,7 +1,7 @@
 //! The names of the processes, racks, regions, groups and topics that the parts of a scenario can refer to.
 
 use crate::config::{BrokerConfig, nearest};
-use crate::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use crate::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC, is_internal};
 use crate::ids::{BrokerId, PartitionIndex, ProcessId};
 use crate::scenario::error::Read;
 use crate::scenario::format::document::KeyItem;
@@ -47,6 +47,7 @@ impl NamesInScope {
     /// Collects the names that an already parsed scenario defines.
     pub(in crate::scenario) fn of(scenario: &Scenario) -> Self {
         let clients = ClientNames::of(scenario);
+        let has_applications = !scenario.services.is_empty() || (scenario.producers.is_empty() && scenario.consumers.is_empty());
         Self {
             brokers: scenario.cluster.brokers,
             controllers: scenario.cluster.controllers(),
@@ -57,9 +58,10 @@ impl NamesInScope {
                 &clients,
                 &scenario.cluster.config,
                 scenario.producers.iter().any(|producer| producer.setup.config.transactional_id.is_some()),
+                has_applications,
             ),
             clients,
-            has_applications: !scenario.services.is_empty() || (scenario.producers.is_empty() && scenario.consumers.is_empty()),
+            has_applications,
             users: scenario.security.users.clone(),
             end: Instant::ZERO.plus(scenario.duration),
         }
@@ -201,10 +203,11 @@ impl NamesInScope {
 
     fn no_topic(&self, item: &KeyItem<'_>, topic: &str) -> crate::scenario::ScenarioError {
         let wrong = item.bad(format!("unknown topic `{topic}`"));
-        let names = self.topics.iter().map(|(name, _)| name.as_str());
-        match nearest(topic, names.clone()) {
+        let all = self.topics.iter().map(|(name, _)| name.as_str());
+        let names = all.clone().filter(|name| !(self.has_applications && is_internal(name)));
+        match nearest(topic, all) {
             Some(name) => wrong.help(format!("did you mean `{name}`?")),
-            None if self.topics.is_empty() => wrong.help("neither [[topics]] nor [[admin]] creates a topic"),
+            None if names.clone().next().is_none() => wrong.help("neither [[topics]] nor [[admin]] creates a topic"),
             None => wrong.help(format!("the topics are {}", names.map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", "))),
         }
     }
@@ -249,12 +252,13 @@ fn auto_created_topics(scenario: &Scenario) -> Vec<(String, u32)> {
 }
 
 /// Adds the internal topics. The offsets topic is added if there are consumer groups, and the transaction state topic is added if
-/// there are transactions.
+/// there are transactions. External applications and services may use both topics.
 pub(in crate::scenario) fn all_topics(
     made: Vec<(String, u32)>,
     clients: &ClientNames,
     config: &BrokerConfig,
     has_transactions: bool,
+    has_applications: bool,
 ) -> Vec<(String, u32)> {
     let mut all = made;
     // Kafka creates the internal topics when a client first looks up its coordinator, even if `auto.create.topics.enable` is
@@ -263,7 +267,7 @@ pub(in crate::scenario) fn all_topics(
         (OFFSETS_TOPIC, config.offsets_topic_partitions, !clients.groups.is_empty()),
         (TRANSACTIONS_TOPIC, config.transactions_topic_partitions, has_transactions),
     ] {
-        if is_used && !all.iter().any(|(name, _)| name == topic) {
+        if (is_used || has_applications) && !all.iter().any(|(name, _)| name == topic) {
             all.push((topic.to_owned(), partitions));
         }
     }

@@ -15,8 +15,10 @@ const PLAIN: [(&str, Role); 3] =
     [("controller", Role::Controller), ("controllers", Role::Controllers), ("voters-but-leader", Role::VotersButLeader)];
 /// The roles that take a consumer group as their argument.
 const OF_GROUP: [&str; 3] = ["coordinator", "members", "owner"];
+/// The role that takes a transactional ID as its argument.
+const OF_TRANSACTION: &str = "transaction-coordinator";
 const ROLES: &str = "the valid roles are leader(…), follower(…), followers(…), controller, controllers, voters-but-leader, \
- rack(…), region(…), coordinator(…), members(…) and owner(…)";
+ rack(…), region(…), coordinator(…), transaction-coordinator(…), members(…) and owner(…)";
 
 /// The kinds of target that an action accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,6 +135,7 @@ fn read(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> Read<Target> {
         let example = match role {
             "rack" => "rack(A)".to_owned(),
             "region" => "region(west)".to_owned(),
+            OF_TRANSACTION => format!("{role}(job-0)"),
             "owner" => "owner(g1 orders-0)".to_owned(),
             role if OF_GROUP.contains(&role) => format!("{role}(g1)"),
             role => format!("{role}(orders-0)"),
@@ -142,13 +145,21 @@ fn read(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> Read<Target> {
     if role == "rack" {
         return rack(scope, item, inner);
     }
+    if role == OF_TRANSACTION {
+        if inner.is_empty() {
+            return Err(item
+                .bad(format!("the role `{role}` requires a transactional ID"))
+                .help(format!("use a target such as `{role}(job-0)`")));
+        }
+        return Ok(Target::Role(Role::TransactionCoordinator(inner.to_owned())));
+    }
     if OF_GROUP.contains(&role) {
         return of_group(scope, item, role, inner);
     }
     if !OF_PARTITION.contains(&role) {
         let wrong = item.bad(format!("unknown role `{role}`"));
-        let meant =
-            nearest(role, OF_PARTITION.into_iter().chain(OF_GROUP)).map(|meant| format!("did you mean `{meant}({inner})`?"));
+        let meant = nearest(role, OF_PARTITION.into_iter().chain(OF_GROUP).chain([OF_TRANSACTION]))
+            .map(|meant| format!("did you mean `{meant}({inner})`?"));
         return Err(wrong.help(meant.unwrap_or_else(|| ROLES.to_owned())));
     }
     let (topic, partition) = scope.partition_in(item, inner)?;

@@ -96,6 +96,9 @@ impl Targets<'_> {
             }
             Target::Role(Role::Rack(rack)) => self.setup.servers_in(rack),
             Target::Role(Role::Coordinator(group)) => self.roles.coordinator(group).into_iter().map(broker).collect(),
+            Target::Role(Role::TransactionCoordinator(id)) => {
+                self.roles.transaction_coordinator(id).into_iter().map(broker).collect()
+            }
             Target::Role(Role::Owner(group, topic, partition)) => {
                 self.roles.owner(group, topic, *partition).into_iter().map(server).collect()
             }

@@ -1,0 +1,103 @@
+//! Adapts the faults of a scenario to a served cluster, in which external applications replace the scenario's clients.
+//!
+//! A fault that names a producer, a consumer or a service affects the application that uses that name as its `client.id`.
+
+use std::collections::BTreeSet;
+
+use toml::{Table, Value};
+
+use crate::ids::ProcessId;
+use crate::scenario::{FaultAction, FaultSpec, Role, Scenario, ScenarioError, Target, Trigger, When};
+
+/// Returns the client names that the faults target. A target that selects several consumers is replaced with their names, because
+/// the session does not contain the scenario's `[[consumers]]` tables.
+pub(super) fn resolve(faults: &mut Value, scenario: &Scenario) -> BTreeSet<String> {
+    let declared: BTreeSet<String> = names(scenario).collect();
+    let mut named = BTreeSet::new();
+    let tables = faults.as_array_mut().into_iter().flatten().filter_map(Value::as_table_mut);
+    for side in tables.flat_map(sides) {
+        let written = side.as_array().map_or(std::slice::from_ref(&*side), Vec::as_slice);
+        let written: Vec<&str> = written.iter().filter_map(Value::as_str).collect();
+        let mut targets: Vec<String> = Vec::new();
+        for target in written.iter().flat_map(|target| expanded(target, scenario)) {
+            if !targets.contains(&target) {
+                targets.push(target);
+            }
+        }
+        named.extend(targets.iter().filter(|target| declared.contains(*target)).cloned());
+        if targets != written {
+            *side = targets.into();
+        }
+    }
+    named
+}
+
+/// Returns the names of the scenario's producers, consumers and services.
+fn names(scenario: &Scenario) -> impl Iterator<Item = String> {
+    let is_declared = |process: &ProcessId| is_application(*process, scenario);
+    scenario.processes().into_iter().filter(move |(process, _)| is_declared(process)).map(|(_, name)| name)
+}
+
+fn is_application(process: ProcessId, scenario: &Scenario) -> bool {
+    matches!(process, ProcessId::Client(_)) && process != scenario.admin.process
+}
+
+/// Returns the values in a `[[faults]]` table that can name applications. Each value is one target or a list of targets.
+fn sides(fault: &mut Table) -> Vec<&mut Value> {
+    let mut sides = Vec::new();
+    for (key, value) in fault {
+        match (key.as_str(), value) {
+            ("crash" | "restart", side) => sides.push(side),
+            ("cut", Value::Array(both)) => sides.extend(both),
+            ("loss" | "delay" | "duplicate", Value::Table(link)) => {
+                sides.extend(link.iter_mut().filter(|(key, _)| matches!(key.as_str(), "from" | "to")).map(|(_, side)| side));
+            }
+            _ => {}
+        }
+    }
+    sides
+}
+
+/// Expands `members(GROUP)`, or the ID of a table with `count`, into consumer names. Any other target is returned unchanged.
+fn expanded(target: &str, scenario: &Scenario) -> Vec<String> {
+    let group = target.strip_prefix("members(").and_then(|rest| rest.strip_suffix(')'));
+    let selected = scenario.consumers.iter().filter(|consumer| match group {
+        Some(group) => consumer.setup.config.group_id.as_deref().is_some_and(|own| own == group),
+        None => consumer.crew.as_deref() == Some(target),
+    });
+    let names: Vec<String> = selected.map(|consumer| consumer.setup.name.clone()).collect();
+    if names.is_empty() { vec![target.to_owned()] } else { names }
+}
+
+/// Returns an error if a fault needs access to the inside of a client, which the cluster does not have for an external application.
+pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
+    let Some((fault, (problem, help))) = scenario.faults.iter().find_map(|fault| Some((fault, obstacle(fault, scenario)?))) else {
+        return Ok(());
+    };
+    let message = format!("the fault on line {} ({}) {problem}", fault.line, fault.text);
+    Err(ScenarioError { file: scenario.file.clone(), ..super::limits::mistake(message, Some(help.to_owned())) })
+}
+
+/// Returns the reason why a fault cannot work with external applications, and an alternative.
+fn obstacle(fault: &FaultSpec, scenario: &Scenario) -> Option<(&'static str, &'static str)> {
+    let is_client = |target: &Target| match target {
+        Target::Process(process) => is_application(*process, scenario),
+        Target::Role(role) => matches!(role, Role::Clients(clients) if !clients.is_empty()),
+    };
+    match (&fault.when, &fault.action) {
+        (When::After(Trigger::Done { .. } | Trigger::Given { .. }, _), _) => Some((
+            "waits for an event inside a client, which the cluster cannot observe in an external application",
+            "use a trigger such as \"100 records in orders\" or \"group packers is Stable\"",
+        )),
+        (_, FaultAction::ClockJump { target, .. } | FaultAction::ClockDrift { target, .. }) if is_client(target) => {
+            Some(("cannot change the clock of an external application", "change the clock of a broker instead"))
+        }
+        (_, FaultAction::ShutDown { targets }) if targets.iter().any(is_client) => {
+            Some(("cannot shut down an external application", "use `crash` to close the application's connections"))
+        }
+        (_, FaultAction::Pause { targets }) if targets.iter().any(is_client) => {
+            Some(("cannot pause an external application", "use `cut` to block the application's traffic"))
+        }
+        _ => None,
+    }
+}
