@@ -4,6 +4,7 @@ use super::Trial;
 use crate::check::loss::{Suggestion, Verdict};
 use crate::check::{Account, CheckResult, Status};
 use crate::config::{Variant, Variants};
+use crate::protocol::NewTopic;
 use crate::scenario::Scenario;
 
 /// Reruns the scenario with each fix that the verdict suggests. Also tries the current Kafka behavior in place of each older
@@ -13,7 +14,7 @@ use crate::scenario::Scenario;
 #[must_use]
 pub fn confirm(verdict: Verdict, violated: &CheckResult, scenario: &Scenario, seed: u64) -> Verdict {
     let mut tried = Vec::new();
-    let rules = current_rules(scenario);
+    let rules = [reachable_min_isr(scenario), current_rules(scenario)].concat();
     for suggestion in verdict.suggestions().iter().chain(&rules) {
         let settings: Vec<String> = suggestion.settings.iter().filter(|setting| !is_in_force(scenario, setting)).cloned().collect();
         if settings.is_empty() || tried.contains(&settings) {
@@ -28,13 +29,28 @@ pub fn confirm(verdict: Verdict, violated: &CheckResult, scenario: &Scenario, se
     if verdict.suggestions().is_empty() && tried.is_empty() { verdict } else { verdict.kept_by_none(&tried) }
 }
 
+/// Returns one suggested fix for each topic whose `min.insync.replicas` exceeds its replication factor.
+fn reachable_min_isr(scenario: &Scenario) -> Vec<Suggestion> {
+    const KEY: &str = "min.insync.replicas";
+    let suggestion = |topic: &NewTopic| {
+        let own = topic.config.iter().find(|(key, _)| key == KEY).map(|(_, value)| value.clone());
+        let wanted: u16 = own.or_else(|| scenario.cluster.topic_defaults.get(KEY))?.parse().ok()?;
+        // Leave room for one failed replica.
+        let setting = format!("topic.{}.{KEY}={}", topic.name, topic.replication_factor.saturating_sub(1).max(1));
+        let reason = "the ISR can never be larger than the replication factor";
+        (wanted > topic.replication_factor).then(|| Suggestion::new(vec![setting], reason))
+    };
+    // With KAFKA-15583, the broker caps the setting at the replication factor.
+    scenario.topics.iter().filter(|_| !scenario.variants.min_isr_hw.is_on()).filter_map(suggestion).collect()
+}
+
 /// Returns one suggested fix for each older Kafka behavior that the scenario enables. Each fix replaces one older behavior with the
 /// behavior of the current Kafka release.
 fn current_rules(scenario: &Scenario) -> Vec<Suggestion> {
     let replaced = Variants::ALL.iter().filter(|variant| scenario.variants.word(variant.name) != Some(variant.default));
     let suggestion = |variant: &Variant| {
         let setting = format!("{}={}", variant.name, variant.default);
-        Suggestion::new(vec![setting], "current Kafka releases behave this way")
+        Suggestion::new(vec![setting], "the same seed then does not cause this failure")
     };
     replaced.map(suggestion).collect()
 }

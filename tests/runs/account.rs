@@ -42,14 +42,15 @@ fn orders(brokers: u16, copies: u16, rest: &str) -> Scenario {
 }
 
 #[test]
-fn records_that_went_with_the_only_disk_are_lost_although_no_check_promises_them() {
+fn records_that_went_with_the_only_disk_are_lost_although_no_guarantee_covers_them() {
     let scenario = orders(1, 1, "[[faults]]\nat = \"7s\"\nreplace-disk = \"b1\"\nrestart-after = \"4s\"\n");
     let outcome = hold(&scenario);
-    assert!(!outcome.checks.iter().any(|check| is_violated(&check)), "one disk is no promise");
+    let violated: Vec<_> = outcome.checks.iter().filter(is_violated).map(|check| (check.name, check.decides)).collect();
+    assert_eq!(violated, [("any-ack-durable", false)], "only the advisory check covers a single disk");
     assert!(outcome.counts.acked > 50);
     assert_eq!(account(&outcome).lost_records(), outcome.counts.acked);
     let text = account(&outcome).to_string();
-    assert!(text.contains("acknowledged records lost: b1 restarted with an empty disk"), "{text}");
+    assert!(text.contains("acknowledged records lost: b1 lost its disk at 7.000s"), "{text}");
     assert!(text.contains("orders-0: no leader for"), "{text}");
 }
 

@@ -21,6 +21,7 @@ fn each_is_told_by_name_and_fails_nothing() {
         KafkaFault::AnyFirstSequence,
         KafkaFault::StoredTwice,
         KafkaFault::UnansweredMarkers,
+        KafkaFault::NoEligibleLeader,
     ];
     for fault in faults {
         let scenario = unexpecting(fault.story());

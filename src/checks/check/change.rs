@@ -19,6 +19,8 @@ use tribunal_model::ids::{LeaderEpoch, Offset, TopicId, TopicPartition};
 pub(super) enum ObservedChange<'a> {
     /// The process has resumed after a disk stall.
     DiskAnswered,
+    /// The process is about to restart with an empty disk, and its logs have been cleared.
+    DiskReplaced,
     /// A disk read returned corrupted data. Any violation found at the same simulated time is attributed to the corruption.
     DiskLied {
         partition: TopicPartition,

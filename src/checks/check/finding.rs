@@ -63,7 +63,7 @@ impl Finding {
 
     /// Stores a violation that can be detected only at the end of the run.
     pub(super) fn violate_at_end(&mut self, kind: ViolationKind, place: Place, detail: String) {
-        self.add_violation(Violation { kind, step: Step::NONE, by: None, place: Some(place), detail, earlier_step: None });
+        self.add_violation(Violation::at_end(kind, Some(place), detail));
     }
 
     /// Retracts a violation that turns out to be caused by a disk fault. The violation must involve `partition` and have the same
@@ -98,12 +98,17 @@ impl Finding {
         place: Option<Place>,
         detail: String,
     ) {
+        self.add_unless(fault, Violation::at(ctx.event, kind, place, detail));
+    }
+
+    /// Like [`Finding::violate_unless`], but takes a violation that need not belong to the current event.
+    pub(super) fn add_unless(&mut self, fault: Option<KafkaFault>, violation: Violation) {
         match fault {
             Some(fault) => {
                 self.judged += 1;
-                self.known.get_or_insert_with(|| (fault, Violation::at(ctx.event, kind, place, detail)));
+                self.known.get_or_insert((fault, violation));
             }
-            None => self.violate(ctx, kind, place, detail),
+            None => self.add_violation(violation),
         }
     }
 
@@ -198,6 +203,16 @@ impl Finding {
 impl Violation {
     pub(super) fn at(event: &Event, kind: ViolationKind, place: Option<Place>, detail: String) -> Self {
         Self { kind, step: event.step, by: Some((event.process, event.at)), place, detail, earlier_step: None }
+    }
+
+    /// Creates a violation that is found at the end of the run.
+    pub(super) fn at_end(kind: ViolationKind, place: Option<Place>, detail: String) -> Self {
+        Self::at_step(Step::NONE, kind, place, detail)
+    }
+
+    /// Creates a violation that occurred at an earlier step than the step at which it is found.
+    pub(super) fn at_step(step: Step, kind: ViolationKind, place: Option<Place>, detail: String) -> Self {
+        Self { kind, step, by: None, place, detail, earlier_step: None }
     }
 
     /// Stores the earlier step that this violation contradicts.

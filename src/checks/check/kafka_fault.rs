@@ -26,6 +26,9 @@ pub enum KafkaFault {
     /// A leader never responds to a WriteTxnMarkers request for several transactions if the last transaction wrote to a deleted
     /// topic.
     UnansweredMarkers,
+    /// Changing `min.insync.replicas` cleared both the eligible leader replicas and the last known leader of an offline partition,
+    /// so the controller has no replica to elect.
+    NoEligibleLeader,
 }
 
 impl KafkaFault {
@@ -37,6 +40,7 @@ impl KafkaFault {
         Self::AnyFirstSequence,
         Self::StoredTwice,
         Self::UnansweredMarkers,
+        Self::NoEligibleLeader,
     ];
 
     /// Returns the name of the scenario that demonstrates the bug, in the form that `tribunal run` accepts.
@@ -49,6 +53,7 @@ impl KafkaFault {
             Self::AnyFirstSequence => "found/sixth-first",
             Self::StoredTwice => "found/stored-twice",
             Self::UnansweredMarkers => "found/unanswered-markers",
+            Self::NoEligibleLeader => "found/min-isr-lowered",
         }
     }
 
@@ -60,6 +65,9 @@ impl KafkaFault {
             Self::AnyFirstSequence => "a new leader accepted a producer's later batch before the earlier batches",
             Self::StoredTwice => "a producer started a new epoch, and its records were stored twice",
             Self::UnansweredMarkers => "a topic was deleted, and other transactions stalled until a request timed out",
+            Self::NoEligibleLeader => {
+                "min.insync.replicas was changed while a partition was offline, which left it without a leader"
+            }
         }
     }
 }

@@ -203,6 +203,22 @@ impl Release {
         self.rows().map(|row| format!("{} = {} ({})", name(row.setting), row.kafka, row.source)).collect()
     }
 
+    /// Returns the action that gives a real cluster the behavior of a variant's value, such as `use Kafka 3.7 or later
+    /// (KAFKA-15583)`. Returns `None` if `name` is not a variant or if the newest release does not behave as `word` specifies.
+    #[must_use]
+    pub fn advice_for_variant(name: &str, word: &str) -> Option<String> {
+        let is_of_variant = |row: &&ReleaseRow| matches!(row.setting, Setting::Variant(variant) if variant == name);
+        let row = TABLE.iter().rfind(is_of_variant).filter(|row| row.kafka == word)?;
+        // This variant describes the operator's behavior rather than Kafka's.
+        if name == "formats-disks" {
+            return Some("format a new disk with kafka-storage.sh before the server starts".to_owned());
+        }
+        let release =
+            if row.since == OLDEST { "a current Kafka release".to_owned() } else { format!("Kafka {} or later", row.since) };
+        let reference = row.source.split([' ', ',', ':']).find(|word| word.starts_with("KIP-") || word.starts_with("KAFKA-"));
+        Some(format!("use {release}{}", reference.map(|reference| format!(" ({reference})")).unwrap_or_default()))
+    }
+
     /// Returns the row that applies to each setting in this release.
     fn rows(self) -> impl Iterator<Item = &'static ReleaseRow> {
         let is_in_force = move |index: usize, row: &ReleaseRow| {

@@ -79,7 +79,7 @@ pub(in crate::scenario) fn cluster(
     // Voters in combined mode are brokers, so they use the brokers' racks.
     let alone = standbys + if is_combined { 0 } else { voters };
     let release = table.or("kafka", None, |item| Ok(Release::named(item.written())))?;
-    // Kafka differs: the simulator disables `auto.create.topics.enable` by default. The scenario reader can then reject a
+    // Kafka differs: the simulator disables `auto.create.topics.enable` by default. The scenario parser can then reject a
     // misspelled topic name, which the brokers would otherwise create as a new topic.
     let mut config = BrokerConfig { auto_create_topics: false, ..BrokerConfig::of(profile) };
     let mut topic_defaults = TopicConfig::of(profile);

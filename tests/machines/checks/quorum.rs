@@ -82,7 +82,7 @@ fn a_quorum_leader_without_the_committed_is_found_and_its_verdict_names_the_rule
     let verdict = Verdict::of(&cluster.events, named(&results, "committed-kept"), None);
     assert!(verdict.lines().len() <= Verdict::LINES_MAX);
     let text = verdict.to_string();
-    for words in ["k1 and k2 had the record", "restarted with an empty disk", "voter-uuid=on", "the last quorum leader was k3"] {
+    for words in ["k1 and k2 had the record", "k1 lost its disk", "voter-uuid=on", "the last quorum leader was k3"] {
         assert!(text.contains(words), "{words:?} is not in\n{text}");
     }
 }

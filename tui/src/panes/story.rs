@@ -1,5 +1,6 @@
 //! Draws the explanation pane, which appears in every view and shows the event at the cursor, its causes and the next event.
 
+use tribunal::check::loss::advice;
 use tribunal::time::Duration;
 use tribunal::trace::story::Link;
 
@@ -32,7 +33,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
         let is_meant = remedies.at.is_none_or(|at| at == model.cursor());
         if let Some(remedy) = remedies.all.first().filter(|_| is_meant && rows > 1) {
             // Show the keyboard shortcut before the reason for the fix, because the end of the text may be truncated.
-            let words = format!("Fix: set {} (press f to try it): {}", remedy.settings.join(" and "), remedy.reason);
+            let words = format!("Fix (press f to try it): {}: {}", advice(&remedy.settings), remedy.reason);
             let taken = pane.prose(2, y, (rows - 1).min(2), &words, theme::leader());
             (y, rows) = (y + taken, rows - taken);
         }

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use tribunal::check::loss::without_setting;
 use tribunal::event::Event;
 use tribunal::ids::Step;
 use tribunal::scenario::Scenario;
@@ -54,14 +55,14 @@ impl Model {
         if let Some(key) = forked.no_effect.iter().find(|key| !scenario.no_effect.contains(key)) {
             return Err(format!("{key} is a valid Kafka setting, but it has no effect in this simulation"));
         }
-        let options = options(&change.argument);
+        let command = with_change(&self.recording.command, &change.argument);
         let events = u64::from(self.recording.last().0) + 1;
         let most = record::room();
         let too_long = |TooLong { most }| {
-            let run = self.recording.command.replacen("tribunal watch", "tribunal run", 1);
+            let run = command.replacen("tribunal watch", "tribunal run", 1);
             format!(
                 "there is not enough free memory for a second run of more than {most} events; to see that run's result, use \
-                 {run}{options}"
+                 {run}"
             )
         };
         if events > most {
@@ -71,7 +72,7 @@ impl Model {
         if first_difference(after_start(self.recording.events()), after_start(recording.events())).is_none() {
             return Err(why_equal(recording.scenario.as_deref(), &summary, &change.argument));
         }
-        let recording = Arc::new(recording.shown_by(format!("{}{options}", self.recording.command)));
+        let recording = Arc::new(recording.shown_by(command));
         let cursor = Some(self.cursor());
         let undo = Undo { recording: std::mem::replace(&mut self.recording, recording), fork: self.fork.take(), cursor };
         let original = undo.fork.as_ref().map_or_else(|| Arc::clone(&undo.recording), |fork| Arc::clone(&fork.original));
@@ -144,12 +145,14 @@ impl Model {
     }
 }
 
-/// Formats a change as command-line options, each preceded by a space.
-fn options(argument: &Argument) -> String {
+/// Adds a change to a command. A new setting replaces any `--set` option for the same key.
+fn with_change(command: &str, argument: &Argument) -> String {
     match argument {
-        Argument::Fault(fault) => format!(" --fault {}", quoted(fault)),
-        Argument::Choice(choice) => format!(" --choose {}", quoted(choice)),
-        Argument::Settings(all) => all.iter().map(|(key, value)| format!(" --set {}", quoted(&format!("{key}={value}")))).collect(),
+        Argument::Fault(fault) => format!("{command} --fault {}", quoted(fault)),
+        Argument::Choice(choice) => format!("{command} --choose {}", quoted(choice)),
+        Argument::Settings(all) => all.iter().fold(command.to_owned(), |command, (key, value)| {
+            format!("{} --set {}", without_setting(&command, key), quoted(&format!("{key}={value}")))
+        }),
     }
 }
 

@@ -48,3 +48,24 @@ fn a_run_that_is_too_long_for_another_one_is_stopped_and_a_long_reason_is_shown_
     model.notice = Some(reason.to_owned());
     assert!(text(&model).split_whitespace().collect::<Vec<_>>().join(" ").contains(reason), "{}", text(&model));
 }
+
+#[test]
+fn a_second_value_for_a_setting_replaces_the_first_in_the_command() {
+    let mut model = lost_ack();
+    model.fork(&setting("producer.p1.acks", "all")).expect("another run");
+    model.fork(&setting("producer.p1.acks", "0")).expect("another run");
+    assert!(model.command().contains("acks=0") && !model.command().contains("acks=all"), "{}", model.command());
+}
+
+#[test]
+fn the_fix_for_a_slow_poll_is_not_a_longer_session_timeout() {
+    let (name, text) = tribunal::scenario::embedded("09-slow-poll").expect("the lesson is built in");
+    let scenario = tribunal::Scenario::read(text, name).expect("the lesson is valid");
+    let (recording, _) = record::record(scenario.clone(), scenario.seed, u64::MAX).expect("the run is short");
+    let fixes: Vec<String> = recording.remedies.all.iter().map(|remedy| remedy.settings.join(" ")).collect();
+    let expected = ["max.poll.interval.ms=5000", "max.poll.records=5", "processing.hands-over=true"];
+    assert_eq!(fixes, expected.map(|setting| format!("consumer.c1.{setting}")));
+    let offered = Model::new(Arc::new(recording)).settings_to_try();
+    let mut timeouts = offered.iter().filter(|change| change.text.contains("session.timeout.ms"));
+    assert!(timeouts.all(|change| change.text.contains("does not help")), "{offered:?}");
+}

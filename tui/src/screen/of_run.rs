@@ -7,6 +7,7 @@ use tribunal::check::{CheckResult, Checks, Status};
 use tribunal::event::Event;
 use tribunal::guide::Guide;
 use tribunal::ids::{BrokerId, Step};
+use tribunal::scenario::Expectation;
 use tribunal::scenario::Scenario;
 use tribunal::trace::Trace;
 
@@ -83,7 +84,12 @@ fn remedies(scenario: &Scenario, trace: &Trace, checks: &[CheckResult]) -> Remed
     let mut derived = violated().map(|check| (check.step, Verdict::of(&trace.events, check, None).suggestions().to_vec()));
     let (at, mut derived) = derived.find(|(_, suggestions)| !suggestions.is_empty()).unwrap_or_default();
     let mut all: Vec<Suggestion> = Vec::new();
-    for rule in scenario.rules.iter().filter(|rule| rule.expect.violated.is_empty()) {
+    // An alternative that expects the same result as the scenario, or allows further violations, does not fix anything.
+    let is_fix = |expect: &Expectation| {
+        let allows_more = expect.may_violate.iter().any(|check| !scenario.expect.named().contains(check.as_str()));
+        expect.violated.is_empty() && *expect != scenario.expect && !allows_more
+    };
+    for rule in scenario.rules.iter().filter(|rule| is_fix(&rule.expect)) {
         let settings: Vec<String> = rule.set.iter().map(|(key, value)| format!("{key}={value}")).collect();
         let known = derived.iter().position(|suggestion| suggestion.settings == settings).map(|index| derived.remove(index));
         all.push(known.unwrap_or_else(|| Suggestion::new(settings, "an alternative in this scenario")));

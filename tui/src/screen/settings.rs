@@ -136,7 +136,7 @@ impl Model {
             add(&mut all, scenario, &pairs(&remedy.settings), Some(&remedy.reason));
         }
         for rule in &scenario.rules {
-            add(&mut all, scenario, &rule.set, Some("an alternative in this scenario"));
+            add(&mut all, scenario, &rule.set, Some(&rule.name));
         }
         let here = self.recording.trace.event(self.cursor()).map_or(SettingSubject::Writing, |event| subject(&event.fact));
         let mut candidates = self.candidates(scenario);
@@ -174,7 +174,10 @@ impl Model {
             }
         }
         let consumers = || scenario.consumers.iter().map(|known| &known.setup);
-        let reader = consumers().find(|known| Some(known.process) == process).or_else(|| consumers().next());
+        let overdue =
+            self.recording.events().iter().find(|event| matches!(event.fact, Fact::Client(ClientFact::PollOverdue { .. })));
+        let slow = consumers().find(|known| overdue.is_some_and(|event| event.process == known.process));
+        let reader = consumers().find(|known| Some(known.process) == process).or(slow).or_else(|| consumers().next());
         if let Some(reader) = reader {
             let key = |key: &str| format!("consumer.{}.{key}", reader.name);
             if !self.recording.transactional_ids.is_empty() {
@@ -182,10 +185,13 @@ impl Model {
             }
             if !reader.subscribe.is_empty() {
                 other(SettingSubject::Reading, key("enable.auto.commit"), ["false", "true"]);
-                // Triple the time that the coordinator waits for a heartbeat before it reassigns the consumer's partitions.
-                let now = value(scenario, &key("session.timeout.ms")).and_then(|now| now.parse::<u64>().ok());
-                let longer = now.map_or(45_000, |now| now.saturating_mul(3)).to_string();
-                other(SettingSubject::Reading, key("session.timeout.ms"), [&longer, "45000"]);
+                // Triple the timeout that removes the consumer from its group. Heartbeats continue while the application is busy, so
+                // a longer session timeout does not help a consumer that polls too slowly.
+                let (timeout, usual) =
+                    if slow.is_some() { ("max.poll.interval.ms", "300000") } else { ("session.timeout.ms", "45000") };
+                let now = value(scenario, &key(timeout)).and_then(|now| now.parse::<u64>().ok());
+                let longer = now.map_or_else(|| usual.to_owned(), |now| now.saturating_mul(3).to_string());
+                other(SettingSubject::Reading, key(timeout), [&longer, usual]);
             }
         }
         all
@@ -205,7 +211,10 @@ fn add(all: &mut Vec<Change>, scenario: &Scenario, settings: &[(String, String)]
     }
     let texts: Vec<String> = settings.iter().map(|(key, value)| short(key, value)).collect();
     let now = settings.first().filter(|_| settings.len() == 1).and_then(|(key, _)| value(scenario, key));
-    let notes: Vec<String> = now.map(|now| format!("currently {now}")).into_iter().chain(reason.map(str::to_owned)).collect();
+    let is_variant = settings.iter().any(|(key, _)| scenario.variants.word(key).is_some());
+    let notes =
+        [is_variant.then(|| "a Tribunal variant".to_owned()), now.map(|now| format!("currently {now}")), reason.map(str::to_owned)];
+    let notes: Vec<String> = notes.into_iter().flatten().collect();
     let notes = if notes.is_empty() { String::new() } else { format!(" ({})", notes.join("; ")) };
     all.push(Change { text: format!("{}{notes}", texts.join(", ")), argument });
 }

@@ -6,19 +6,23 @@
 //!
 //! Invariant: the records of each partition are sorted by offset.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::Missing;
+use crate::check::shared::elections::{Election, Elections};
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::log_copy::{DiskState, LogCopy};
 use crate::trace::Names;
-use tribunal_model::event::{Acks, ControllerFact, CrashKind, Event, Fact, LogFact, TruncationReason, WorldFact};
+use tribunal_model::event::{Acks, BatchFacts, ControllerFact, CrashKind, Event, Fact, LogFact, TruncationReason, WorldFact};
 use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, TopicId, TopicPartition};
 use tribunal_model::time::Instant;
 
 /// The reason why records are missing from a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum How {
+    /// The broker lost its disk in a crash.
+    DiskLost,
+    /// The broker's disk was replaced while the broker was down.
     DiskReplaced,
     Unsynced,
     Corrupted,
@@ -28,6 +32,8 @@ pub(super) enum How {
     CutByLeader,
     /// The record was acknowledged before any follower had it.
     AcksLeader,
+    /// The broker accepted the record after the given broker had been elected in its place.
+    Deposed(BrokerId),
     /// The leader never stored the record, because it mistook the record for a duplicate and responded with another record's
     /// offset.
     TakenForAnother,
@@ -48,6 +54,7 @@ impl Cause {
     pub(super) fn describe(self, names: &Names) -> String {
         let (by, at) = (names.process(self.by), self.at);
         match self.how {
+            How::DiskLost => format!("{by} lost its disk at {at}"),
             How::DiskReplaced => format!("{by} restarted with an empty disk at {at}"),
             How::Unsynced => format!("{by} lost unsynced data in a power failure ({at})"),
             How::Corrupted => format!("{by} read corrupted data from its disk ({at})"),
@@ -55,6 +62,10 @@ impl Cause {
             How::CutToHighWatermark => format!("{by} truncated its log to its high watermark at {at}"),
             How::CutByLeader => format!("{by} truncated its log at {at} to match an earlier leader"),
             How::AcksLeader => format!("acks=1 does not wait for followers, and {by} became leader at {at} without the data"),
+            How::Deposed(successor) => {
+                let successor = names.process(ProcessId::Broker(successor));
+                format!("{by} was no longer the leader when it accepted the data, because {successor} had been elected at {at}")
+            }
             How::TakenForAnother => {
                 format!(
                     "{by} discarded the data as a duplicate at {at}, because the producer had already used those sequence numbers"
@@ -99,6 +110,11 @@ struct Records {
     lost: usize,
     shrinks: BTreeMap<ProcessId, Vec<Shrink>>,
     unclean_in: Option<LeaderEpoch>,
+    elections: Elections,
+    /// The time at which the newest leader took over.
+    led_since: Instant,
+    /// The records that a deposed leader appended, each with the cause to report if the record is lost.
+    stale_appends: BTreeMap<(Offset, Digest), Cause>,
 }
 
 /// The state of a log before an event.
@@ -115,8 +131,8 @@ struct Before {
 pub(in crate::check) struct Losses {
     partitions: BTreeMap<TopicPartition, Records>,
     before: Vec<Before>,
-    /// The servers that crashed, lost their disks and have not restarted yet.
-    without_disk: BTreeSet<ProcessId>,
+    /// The servers that crashed, lost their disks and have not restarted yet, each with the time of the crash.
+    without_disk: BTreeMap<ProcessId, Instant>,
 }
 
 impl Losses {
@@ -157,7 +173,10 @@ impl Losses {
                     DiskState::Whole => How::ReadBackShorter,
                 },
             };
-            let cause = Cause { at: event.at, by: event.process, how };
+            let cause = match self.without_disk.get(&event.process) {
+                Some(crash) => Cause { at: *crash, by: event.process, how: How::DiskLost },
+                None => Cause { at: event.at, by: event.process, how },
+            };
             let shrinks = self.partitions.entry(before.partition).or_default().shrinks.entry(event.process).or_default();
             // Drop earlier removals at or above the new log end, because their records have since been rewritten or removed again.
             shrinks.retain(|earlier| earlier.to < copy.end());
@@ -165,6 +184,14 @@ impl Losses {
             let gone = (copy.end().0..before.end.0).map(|offset| entry(Offset(offset)).map(|entry| entry.digest)).collect();
             shrinks.push(Shrink { to: copy.end(), gone, cause });
         }
+    }
+
+    /// Notes the records of a batch if the leader that appended the batch had already been replaced.
+    pub(super) fn note_append(&mut self, event: &Event, partition: TopicPartition, batch: &BatchFacts) {
+        let Some(records) = self.partitions.get_mut(&partition) else { return };
+        let Some(election) = records.elections.replacing(event.process, batch.leader_epoch) else { return };
+        let cause = Cause { at: election.at, by: event.process, how: How::Deposed(election.leader) };
+        records.stale_appends.extend(batch.records.iter().map(|record| ((record.offset, record.digest), cause)));
     }
 
     /// Stores an acknowledgment and checks that the current leader has the record.
@@ -191,7 +218,7 @@ impl Losses {
             let is_other = by.is_some_and(|by| leader.process == ProcessId::Broker(by)) && ledger.entry(leader, offset).is_some();
             record.lost = Some(match is_other {
                 true => Cause { at, by: leader.process, how: How::TakenForAnother },
-                false => records.cause(at, leader, &record, ledger.committed_end()),
+                false => records.cause(leader, &record, ledger.committed_end()),
             });
             records.lost += 1;
         }
@@ -204,7 +231,9 @@ impl Losses {
         let Some(ledger) = ledger.filter(|ledger| ledger.newest_leader.is_some_and(|(leader, _)| leader == event.process)) else {
             return;
         };
-        let (Some(copy), Some(records)) = (ledger.copy(event.process), self.partitions.get_mut(&ledger.partition)) else { return };
+        let Some(copy) = ledger.copy(event.process) else { return };
+        let records = self.partitions.entry(ledger.partition).or_default();
+        records.led_since = event.at;
         // Use the committed end offset from before the election, because the `Ledger` has already truncated the committed log to
         // match the new leader.
         let committed_end = self.before.first().map_or(Offset::ZERO, |before| before.committed_end);
@@ -216,7 +245,7 @@ impl Losses {
             let lost = match (ledger.holds(copy, record.offset, record.digest), record.lost) {
                 (true, _) => None,
                 (false, Some(cause)) => Some(cause),
-                (false, None) => Some(records.cause(event.at, copy, &record, committed_end)),
+                (false, None) => Some(records.cause(copy, &record, committed_end)),
             };
             if let Some(record) = records.all.get_mut(index) {
                 record.lost = lost;
@@ -225,11 +254,17 @@ impl Losses {
         records.lost = records.all.iter().filter(|record| record.lost.is_some()).count();
     }
 
-    /// Applies unclean leader elections and topic deletions.
-    pub(super) fn observe_controller(&mut self, fact: &ControllerFact) {
+    /// Applies leader elections and topic deletions.
+    pub(super) fn observe_controller(&mut self, event: &Event, fact: &ControllerFact) {
         match fact {
-            ControllerFact::LeaderElected { partition, epoch, clean: false, .. } => {
-                self.partitions.entry(*partition).or_default().unclean_in = Some(*epoch);
+            ControllerFact::LeaderElected { partition, epoch, clean, leader, .. } => {
+                let records = self.partitions.entry(*partition).or_default();
+                if !clean {
+                    records.unclean_in = Some(*epoch);
+                }
+                if let Some(leader) = *leader {
+                    records.elections.add(Election { leader, epoch: *epoch, step: event.step, at: event.at });
+                }
             }
             ControllerFact::TopicDeleted { topic } => self.forget_topic(*topic),
             _ => {}
@@ -244,9 +279,9 @@ impl Losses {
     pub(super) fn observe_world(&mut self, event: &Event, fact: &WorldFact) {
         match fact {
             WorldFact::ProcessCrashed { kind: CrashKind::DiskReplaced, .. } => {
-                self.without_disk.insert(event.process);
+                self.without_disk.insert(event.process, event.at);
             }
-            WorldFact::DiskReplaced { .. } => {
+            WorldFact::ProcessStarted { .. } => {
                 self.without_disk.remove(&event.process);
             }
             _ => {}
@@ -303,17 +338,18 @@ impl Losses {
     fn gone_for_good(&self, ledger: &PartitionLedger, records: &Records, record: &AcknowledgedRecord) -> Option<Cause> {
         let has = |copy: &&LogCopy| ledger.holds(copy, record.offset, record.digest);
         if ledger.newest_leader.is_some()
-            || ledger.copies().iter().any(|copy| has(&copy) && !self.without_disk.contains(&copy.process))
+            || ledger.copies().iter().any(|copy| has(&copy) && !self.without_disk.contains_key(&copy.process))
         {
             return None;
         }
         // The `Ledger` clears the logs on a replaced disk only when the server restarts, but the record is lost as soon as the
         // server crashes.
-        if let Some(copy) = ledger.copies().iter().find(has) {
-            return Some(Cause { at: Instant::ZERO, by: copy.process, how: How::DiskReplaced });
-        }
+        let crashes =
+            ledger.copies().iter().filter(has).filter_map(|copy| {
+                Some(Cause { at: *self.without_disk.get(&copy.process)?, by: copy.process, how: How::DiskLost })
+            });
         let took = records.shrinks.values().flatten().filter(|shrink| shrink.took(record));
-        took.map(|shrink| shrink.cause).max()
+        took.map(|shrink| shrink.cause).chain(crashes).max()
     }
 }
 
@@ -349,13 +385,17 @@ impl Occasions {
 }
 
 impl Records {
-    /// Determines why a leader lacks a record. Either the leader's log lost the record, or the leader never had it.
-    fn cause(&self, at: Instant, leader: &LogCopy, record: &AcknowledgedRecord, committed_end: Offset) -> Cause {
+    /// Determines why the newest leader lacks a record. Either the leader's log lost the record, or the leader never had it.
+    fn cause(&self, leader: &LogCopy, record: &AcknowledgedRecord, committed_end: Offset) -> Cause {
         // First check whether the record was removed from the leader's own log. If it was, that removal caused the loss, regardless
         // of how the leader was elected.
         let own = self.shrinks.get(&leader.process).into_iter().flatten();
         if let Some(shrink) = own.rev().find(|shrink| shrink.took(record)) {
             return shrink.cause;
+        }
+        // With acks=all, a deposed leader cannot acknowledge a record that its successor lacks, so such a loss has a different cause.
+        if let Some(cause) = self.stale_appends.get(&(record.offset, record.digest)).filter(|_| record.acks != Acks::All) {
+            return *cause;
         }
         let is_unclean = self.unclean_in.is_some() && leader.leads == self.unclean_in;
         // A committed record was stored on every ISR member, so acks=1 cannot be the cause of its loss.
@@ -366,7 +406,7 @@ impl Records {
         } else {
             How::ElectedWithout
         };
-        Cause { at, by: leader.process, how }
+        Cause { at: self.led_since, by: leader.process, how }
     }
 }
 

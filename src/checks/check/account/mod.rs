@@ -245,6 +245,7 @@ impl AccountFold {
             // With acks=0 there is no response, so only the leader's append shows that a record arrived.
             Fact::Log(LogFact::RecordsAppended { batch, partition }) => {
                 self.late.append(event, batch.records.len());
+                self.losses.note_append(event, *partition, batch);
                 for (producer, offset, digest) in self.writers.store(*partition, batch) {
                     self.losses.acknowledge((producer, None, event.at), ledger.partition(*partition), offset, digest, Acks::None);
                 }
@@ -264,7 +265,7 @@ impl AccountFold {
                 self.leaders.observe_replica(event.at, fact, ledger);
             }
             Fact::Controller(fact) => {
-                self.losses.observe_controller(fact);
+                self.losses.observe_controller(event, fact);
                 if let ControllerFact::TopicDeleted { topic } = fact {
                     self.writers.delete(*topic, event.at);
                 }

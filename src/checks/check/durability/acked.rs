@@ -17,7 +17,7 @@ use crate::check::shared::liveness::Liveness;
 use crate::check::shared::log_copy::LogCopy;
 use crate::trace::Names;
 use tribunal_model::event::{Acks, counted};
-use tribunal_model::ids::{Digest, Offset, ProcessId, Step, TopicPartition};
+use tribunal_model::ids::{BrokerId, Digest, Offset, ProcessId, Step, TopicPartition};
 
 #[derive(Clone, Copy, Debug)]
 pub(in crate::check) struct AckedRecord {
@@ -121,8 +121,55 @@ impl AckedRecords {
         }
     }
 
-    /// Warns at the end of a run if an acknowledged record is on fewer than two live replicas.
+    /// Reports the records of the unreplicated partitions on a broker that is restarting with an empty disk. The loss in a
+    /// replicated partition is reported at the next election instead.
+    pub(in crate::check) fn judge_new_disk(&mut self, ctx: CheckContext<'_>, ledger: &Ledger, live: &Liveness) {
+        let process = ctx.event.process;
+        let step = live.lost_disks.get(&process).copied().unwrap_or(ctx.event.step);
+        let is_only_replica = |broker: &[BrokerId]| matches!(broker, [only] if ProcessId::Broker(*only) == process);
+        for ledger in ledger.data_partitions().filter(|it| it.facts.as_ref().is_some_and(|facts| is_only_replica(&facts.replicas)))
+        {
+            self.lose_with_disk(ledger, ctx.names, |record| {
+                ledger.copies().iter().all(|copy| !has(ledger, copy, record)).then_some((step, process))
+            });
+        }
+    }
+
+    /// Reports the records that exist only on the lost disks of brokers that have not restarted. The `Ledger` clears the logs on
+    /// such a disk only at the restart.
+    fn judge_lost_disks(&mut self, ledger: &Ledger, live: &Liveness, names: &Names) {
+        for ledger in ledger.data_partitions().filter(|_| !live.lost_disks.is_empty()) {
+            self.lose_with_disk(ledger, names, |record| {
+                let holders = ledger.copies().iter().filter(|copy| has(ledger, copy, record));
+                let crashes = holders.map(|copy| live.lost_disks.get(&copy.process).map(|step| (*step, copy.process)));
+                crashes.collect::<Option<Vec<_>>>()?.into_iter().max()
+            });
+        }
+    }
+
+    /// Reports the first record that was lost with a disk. `lost_at` returns the step and the broker of that loss, or `None` if a
+    /// replica still has the record.
+    fn lose_with_disk(
+        &mut self,
+        ledger: &PartitionLedger,
+        names: &Names,
+        lost_at: impl Fn(AckedRecord) -> Option<(Step, ProcessId)>,
+    ) {
+        let Some(partition) = self.partitions.get(&ledger.partition).filter(|_| !self.finding.is_violated()) else { return };
+        let is_retained = |record: &&AckedRecord| record.offset >= ledger.highest_start;
+        let lost = partition.all.iter().filter(is_retained).filter_map(|record| Some((*record, lost_at(*record)?)));
+        let Some((first, (step, broker))) = lost.clone().min_by_key(|(record, _)| record.offset) else { return };
+        let count = lost.count();
+        self.lost = self.lost.max(count as u64);
+        let how = format!("{} lost its disk, and no other replica has the record", names.process(broker));
+        let detail = describe_loss(names, ledger, first, &how, count);
+        let violation = Violation::at_step(step, ViolationKind("record-lost"), Some(ledger.place(first.offset)), detail);
+        self.finding.add_violation(violation.after(first.step));
+    }
+
+    /// Reports the records on lost disks at the end of a run, and warns if a record is on fewer than two live replicas.
     pub(in crate::check) fn judge_end(&mut self, ledger: &Ledger, live: &Liveness, names: &Names) {
+        self.judge_lost_disks(ledger, live, names);
         for ledger in ledger.data_partitions() {
             let Some(partition) = self.partitions.get(&ledger.partition) else { continue };
             let replicas = ledger.facts.as_ref().map_or(ledger.copies().len(), |facts| facts.replicas.len());
@@ -165,19 +212,8 @@ impl AckedRecords {
         };
         let lost = lost.count();
         self.lost = self.lost.max(lost as u64);
-        let others = match lost {
-            1 => String::new(),
-            _ => format!(" ({} were lost in total)", counted(lost, "record")),
-        };
-        let detail = format!(
-            "an acknowledged record was lost: {} was acknowledged to {} (acks={}) at step {}; {} {role}, but \
-             {stands}{others}",
-            ctx.names.place(ledger.partition, first.offset),
-            ctx.names.process(first.producer),
-            acks_word(first.acks),
-            first.step.0,
-            ctx.names.process(copy.process),
-        );
+        let how = format!("{} {role}, but {stands}", ctx.names.process(copy.process));
+        let detail = describe_loss(ctx.names, ledger, *first, &how, lost);
         let violation =
             Violation::at(ctx.event, ViolationKind("record-lost"), Some(ledger.place(first.offset)), detail).after(first.step);
         let was_given_up = |copy: &LogCopy| {
@@ -204,6 +240,21 @@ impl AckedPartition {
         (is_settled_in || self.all.iter().all(|record| has(ledger, copy, *record)))
             && self.pending.iter().all(|record| has(ledger, copy, *record))
     }
+}
+
+/// Describes the loss of `count` records. `first` is the record with the lowest offset, and `how` explains its loss.
+fn describe_loss(names: &Names, ledger: &PartitionLedger, first: AckedRecord, how: &str, count: usize) -> String {
+    let others = match count {
+        1 => String::new(),
+        _ => format!(" ({} were lost in total)", counted(count, "record")),
+    };
+    format!(
+        "an acknowledged record was lost: {} was acknowledged to {} (acks={}) at step {}; {how}{others}",
+        names.place(ledger.partition, first.offset),
+        names.process(first.producer),
+        acks_word(first.acks),
+        first.step.0,
+    )
 }
 
 /// Returns whether the log contains the record or starts after it. Retention and DeleteRecords (KIP-107) do not count as data loss.

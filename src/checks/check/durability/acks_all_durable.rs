@@ -9,6 +9,7 @@
 //!   serves no clients.
 //! * The only member of the committed ISR recovers its log (`LogRecovered`).
 //! * An acknowledgment arrives after a leader without the record has taken over (`SendAcknowledged`).
+//! * The last replica that has the record loses its disk and does not restart before the run ends (`ProcessCrashed`).
 //!
 //! The result is `at-risk` if an acknowledged record of a replicated partition is on fewer than two live replicas when the run
 //! ends.

@@ -5,7 +5,7 @@
 //! with acks=0 are never acknowledged.
 //!
 //! The check fails, or reports `at-risk`, under the same conditions as `acks-all-durable`. If the lost record was acknowledged with
-//! acks=all, both checks fail.
+//! acks=all, both checks fail. This check also fails if the only replica of a partition restarts with an empty disk.
 //!
 //! The check is not exercised if no record was acknowledged.
 
@@ -34,6 +34,7 @@ impl Check for AnyAckDurable {
             ObservedChange::Acknowledged { partition, record, .. } if record.acks != Acks::None => {
                 self.0.acknowledge(ctx, shared.ledger.of(partition), record);
             }
+            ObservedChange::DiskReplaced => self.0.judge_new_disk(ctx, &shared.ledger, &shared.live),
             _ => self.0.follow(ctx, &shared.ledger, change),
         }
     }

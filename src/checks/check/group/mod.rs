@@ -52,6 +52,8 @@ pub(super) struct ObservedGroup {
     plan: SortedMap<TopicPartition, MemberId>,
     /// The member that owns each partition according to the reconciled assignments (KIP-848).
     reached: SortedMap<TopicPartition, MemberId>,
+    /// Whether `plan` comes from loading a KIP-848 group, which reports the current assignments instead of the target assignment.
+    is_plan_loaded: bool,
     /// Whether a static member has rejoined since the latest assignment while the group remained Stable.
     is_static_back: bool,
     /// The step at which the group's membership or assignment last changed.
@@ -77,7 +79,15 @@ pub(super) struct ObservedConsumer {
 impl ObservedGroup {
     fn new(group: &GroupId) -> Self {
         let (plan, reached) = (SortedMap::new(), SortedMap::new());
-        Self { view: GroupView::new(group.clone()), planned: 0, plan, reached, is_static_back: false, changed_at: Step(0) }
+        Self {
+            view: GroupView::new(group.clone()),
+            planned: 0,
+            plan,
+            reached,
+            is_plan_loaded: false,
+            is_static_back: false,
+            changed_at: Step(0),
+        }
     }
 
     pub(super) fn kind(&self) -> GroupKind {
@@ -123,14 +133,28 @@ impl ObservedGroup {
     fn apply(&mut self, event: &Event, fact: &GroupFact) {
         self.view.apply(event.process, event.at, fact);
         match fact {
-            GroupFact::AssignmentDecided { assignment, .. } | GroupFact::GroupLoaded { members: assignment, .. } => {
-                (self.planned, self.is_static_back) = (assignment.epoch, false);
-                self.index(|_| true);
+            // A new target assignment does not move any partition yet, so the reconciled owners stay the same.
+            GroupFact::AssignmentDecided { assignment, .. } => {
+                (self.planned, self.is_static_back, self.is_plan_loaded) = (assignment.epoch, false, false);
+                self.index_plan(|_| true);
+            }
+            GroupFact::GroupLoaded { members: assignment, kind, .. } => {
+                (self.planned, self.is_static_back, self.is_plan_loaded) = (assignment.epoch, false, *kind == GroupKind::Consumer);
+                self.index_plan(|_| true);
+                self.index_reached(|_| true);
             }
             GroupFact::MemberLeft { member, .. } | GroupFact::MemberReconciled { member, .. } => {
-                self.index(|other| other == member);
+                self.index_plan(|other| other == member);
+                self.index_reached(|other| other == member);
             }
-            GroupFact::GroupProtocolChanged { .. } => {}
+            GroupFact::GroupProtocolChanged { .. } => {
+                // A downgraded group uses the target assignment. If that target is unknown, the latest owners are closer to it
+                // than the owners at the time of the load.
+                if std::mem::take(&mut self.is_plan_loaded) {
+                    self.plan = self.reached.clone();
+                }
+                self.index_reached(|_| true);
+            }
             GroupFact::MemberJoined { member, .. } => {
                 self.is_static_back |= member.instance.is_some() && self.state() == GroupState::Stable;
                 return;
@@ -140,14 +164,20 @@ impl ObservedGroup {
         self.changed_at = event.step;
     }
 
-    /// Rebuilds the partition-to-owner maps for the members that have changed.
-    fn index(&mut self, has_changed: impl Fn(&MemberId) -> bool) {
+    /// Rebuilds the planned owners for the members that have changed.
+    fn index_plan(&mut self, has_changed: impl Fn(&MemberId) -> bool) {
         self.plan.retain(|_, owner| !has_changed(owner));
+        for known in self.view.members.iter().filter(|known| has_changed(&known.member)) {
+            self.plan.extend(known.target.iter().map(|partition| (*partition, known.member.clone())));
+        }
+    }
+
+    /// Rebuilds the reconciled owners for the members that have changed.
+    fn index_reached(&mut self, has_changed: impl Fn(&MemberId) -> bool) {
         self.reached.retain(|_, owner| !has_changed(owner));
         for known in self.view.members.iter().filter(|known| has_changed(&known.member)) {
-            let owned = |partition: &TopicPartition| (*partition, known.member.clone());
-            self.plan.extend(known.target.iter().map(owned));
-            self.reached.extend(known.reconciled.iter().flat_map(|(_, partitions)| partitions.iter()).map(owned));
+            let owned = known.reconciled.iter().flat_map(|(_, partitions)| partitions.iter());
+            self.reached.extend(owned.map(|partition| (*partition, known.member.clone())));
         }
     }
 }

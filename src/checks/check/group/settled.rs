@@ -11,13 +11,15 @@ use crate::trace::Names;
 use tribunal_model::event::{GroupId, GroupState};
 use tribunal_model::ids::{Offset, TopicPartition};
 
-/// Returns a description of the first group that has not converged.
+/// Returns a description of the first group that has a coordinator but has not converged. Only the owners of `partitions` are
+/// examined.
 pub(in super::super) fn first_unsettled(
     groups: &ObservedGroups,
+    has_coordinator: impl Fn(&GroupId) -> bool,
     partitions: &SortedSet<TopicPartition>,
     names: &Names,
 ) -> Option<(ViolationKind, Option<Place>, String)> {
-    groups.all().find_map(|(id, group)| {
+    groups.all().filter(|(id, _)| has_coordinator(id)).find_map(|(id, group)| {
         let wanted: SortedSet<&String> = groups.consumers_of(id).flat_map(|(_, consumer)| consumer.topics.iter()).collect();
         // A group without live consumers is exempt, because its members remain until their sessions expire.
         if wanted.is_empty() {

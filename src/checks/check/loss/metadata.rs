@@ -2,7 +2,7 @@
 //! they lost it, and which quorum rule would have prevented the loss.
 
 use super::super::{CheckResult, Place};
-use super::removal::{CopyRemoval, Removal};
+use super::removal::Removal;
 use super::story::Fold;
 use tribunal_model::event::{Event, Fact, LogFact, RaftFact, WorldFact};
 use tribunal_model::ids::{Digest, LeaderEpoch, ProcessId, Step, TopicPartition};
@@ -54,6 +54,7 @@ impl MetadataStory {
                 holders = fold.holding();
             }
         }
+        fold.finish();
         Some(Self {
             place,
             committed_at: committed.step,
@@ -92,7 +93,7 @@ fn written(events: &[Event], place: Place, committed: &Event) -> Option<Digest> 
 fn remedy(events: &[Event], removals: &[Removal]) -> MissingRule {
     let is_by_number =
         |event: &Event| matches!(&event.fact, Fact::Raft(RaftFact::VoteCast { candidate, .. }) if candidate.directory.is_none());
-    let lost_a_disk = removals.iter().any(|removal| removal.how == CopyRemoval::DiskReplaced)
+    let lost_a_disk = removals.iter().any(|removal| removal.how.is_of_whole_disk())
         || events.iter().any(|event| {
             matches!(event.fact, Fact::World(WorldFact::DiskReplaced { .. })) && matches!(event.process, ProcessId::Controller(_))
         });

@@ -6,6 +6,7 @@
 //!
 //! Invariant: a verdict has at most [`Verdict::LINES_MAX`] lines.
 
+mod advice;
 mod metadata;
 mod remedy;
 mod removal;
@@ -18,6 +19,8 @@ use crate::check::durability::acked::acks_word;
 use crate::trace::Names;
 use crate::trace::narration::listed;
 use crate::trace::narration::timeline::FollowedRecord;
+use advice::capitalized_advice;
+pub use advice::{advice, without_setting};
 use metadata::MetadataStory;
 use removal::Removal;
 use story::{Copies, LeaderNow, LossStory};
@@ -77,12 +80,19 @@ impl Suggestion {
     }
 
     fn to_fix(&self, is_confirmed: bool) -> Fix {
-        let verb = if is_confirmed { "Set" } else { "Try" };
-        Fix { text: format!("{verb} {}.", self.words), settings: self.settings.clone(), is_confirmed }
+        let verb = if is_confirmed { "set" } else { "try" };
+        let text = format!("{}: {}.", capitalized_advice(verb, &self.settings), self.reason);
+        Fix { text, settings: self.settings.clone(), is_confirmed }
     }
 }
 
 impl Fix {
+    /// Returns the action to take, such as `Set producer.p1.acks=all`, without the reason and without a final period.
+    #[must_use]
+    pub fn action(&self) -> String {
+        capitalized_advice("set", &self.settings)
+    }
+
     fn without_settings(text: String) -> Self {
         Self { text, settings: Vec::new(), is_confirmed: false }
     }
@@ -143,7 +153,12 @@ impl Verdict {
     #[must_use]
     pub fn fix_command(&self) -> Option<String> {
         let fix = self.fix.as_ref().filter(|fix| !fix.settings.is_empty())?;
-        Some(fix.settings.iter().fold(self.command.clone()?, |command, setting| format!("{command} --set {setting}")))
+        let settings = fix.settings.iter().filter_map(|setting| setting.split_once('='));
+        Some(
+            settings.fold(self.command.clone()?, |command, (key, value)| {
+                format!("{} --set {key}={value}", without_setting(&command, key))
+            }),
+        )
     }
 
     /// Marks the settings in `kept` as a verified fix, because a rerun with those settings did not reproduce the problem.
@@ -160,7 +175,9 @@ impl Verdict {
             [] => {
                 "No configuration change prevents this failure, because the settings that would help are already in use.".to_owned()
             }
-            tried => format!("No fix was found. These settings did not help with the same seed: {}.", tried.join("; ")),
+            tried => {
+                format!("No fix was found. These changes to the simulation did not help with the same seed: {}.", tried.join("; "))
+            }
         };
         self.with_fix(Some(Fix::without_settings(text)))
     }
@@ -195,7 +212,7 @@ impl fmt::Display for Verdict {
 pub fn command(run: &RunFacts) -> String {
     let mut command = format!("tribunal run {} --seed {:#X}", run.scenario, run.seed).replace("0X", "0x");
     for (key, value) in &run.settings {
-        command.push_str(&format!(" --set {key}={value}"));
+        command = format!("{} --set {key}={value}", without_setting(&command, key));
     }
     for pin in &run.pins {
         command.push_str(&format!(" --choose '{pin}'"));
@@ -267,13 +284,15 @@ impl<'a> VerdictWriter<'a> {
         lines.push(line("Now", &self.leader_text(&story.now)));
 
         let mut steps: Vec<Step> = [story.sent_at, Some(story.acked_at), story.doomed_at].into_iter().flatten().collect();
+        steps.extend(story.deposed_by.map(|election| election.step).or(story.takeover.map(|takeover| takeover.step)));
         steps.extend(removals.map(|removal| removal.step));
         steps.sort_unstable();
+        steps.dedup();
         let history = FollowedRecord { partition, offset, digest: story.digest, steps };
         let suggestions = remedy::suggestions(story, &self.names);
         Verdict {
             lines,
-            cause: Some(remedy::cause(story)),
+            cause: Some(remedy::cause(story, &self.names)),
             fix: suggestions.is_empty().then(|| Fix::without_settings(remedy::without_settings(story))),
             producer: Some(producer.into_owned()),
             lost_record: Some(LostRecord { description: format!("{place}, {}", story.identity), history }),
@@ -299,12 +318,12 @@ impl<'a> VerdictWriter<'a> {
             metadata::MissingRule::VoterUuid => (
                 "A controller that had lost its disk still counted as a voter.",
                 "voter-uuid=on",
-                "a controller with a new disk then counts as a different voter and cannot vote (KIP-853)",
+                "a controller with a new disk then counts as a different voter and cannot vote",
             ),
             metadata::MissingRule::ReconfigGuard => (
                 "The voter set changed before the leader had committed a record in its epoch.",
                 "reconfig-guard=on",
-                "the voter set then changes only after the leader has committed a record in its own epoch (KIP-853)",
+                "the voter set then changes only after the leader has committed a record in its own epoch",
             ),
             metadata::MissingRule::None => {
                 let text = "No setting prevents this loss. A majority of the voters should have kept the record.".to_owned();

@@ -5,16 +5,27 @@ use super::removal::{CopyRemoval, DiskHistory};
 use super::story::LossStory;
 use crate::trace::Names;
 use tribunal_model::event::{Acks, TruncationReason};
+use tribunal_model::ids::ProcessId;
 
 /// Returns the main cause of the loss as a sentence.
-pub(super) fn cause(story: &LossStory<'_>) -> String {
+pub(super) fn cause(story: &LossStory<'_>, names: &Names) -> String {
+    if let Some((election, deposed)) = story.deposed_by.zip(story.by).filter(|_| is_unreplicated(story)) {
+        let [deposed, successor] = [deposed, election.leader].map(|broker| names.process(ProcessId::Broker(broker)));
+        return format!(
+            "{deposed} was no longer the leader, because {successor} had been elected at {}. With acks=1, a deposed leader \
+             acknowledges writes until it receives the new metadata.",
+            election.at
+        );
+    }
     let (holders, destroyed) = (story.copies.holders.len(), destroyed_replicas(story));
-    let disk_losses =
-        removals(story).filter(|how| matches!(how, CopyRemoval::DiskReplaced | CopyRemoval::Recovered { .. })).count();
+    let disk_losses = removals(story).filter(|how| is_disk_loss(*how)).count();
     // If every replica lost the record from its disk, the election cannot be the cause of the loss.
     let is_lost_on_every_disk = disk_losses >= holders.max(2);
     match () {
         () if used_high_watermark(story) => "A follower truncated its log to its own high watermark, as Kafka did before KIP-101.",
+        () if story.replicas < 2 && removals(story).any(CopyRemoval::is_of_whole_disk) => {
+            "The replication factor is 1, and the only replica lost its disk."
+        }
         () if story.replicas < 2 => "The replication factor is 1, and the only replica lost the record.",
         () if is_unreplicated(story) && holders < 2 => "With acks=1, the leader responds before any follower has the record.",
         () if is_unreplicated(story) => "With acks=1, the leader responds before all in-sync replicas have the record.",
@@ -46,7 +57,9 @@ pub(super) fn suggestions(story: &LossStory<'_>, names: &Names) -> Vec<Suggestio
     if used_high_watermark(story) {
         suggest(&["truncation=kip-279"], "a follower then truncates only the records that its leader does not have");
     }
-    if is_unreplicated(story) && story.copies.isr.len() >= 2 {
+    if is_unreplicated(story) && story.deposed_by.is_some() {
+        suggest(&[&acks_all], "a deposed leader then cannot acknowledge writes, because its followers no longer fetch from it");
+    } else if is_unreplicated(story) && story.copies.isr.len() >= 2 {
         suggest(&[&acks_all], "the leader then waits for all in-sync replicas");
     } else if is_unreplicated(story) {
         suggest(&[&acks_all, &min_insync], "the leader then rejects writes when it is the only in-sync replica");
@@ -62,7 +75,7 @@ pub(super) fn suggestions(story: &LossStory<'_>, names: &Names) -> Vec<Suggestio
         suggest(&[&min_insync], "the leader then rejects writes when it is the only in-sync replica");
     }
     if needs_eligible_leaders(story) {
-        suggest(&["elr=on"], "a replica with all committed records can then be elected, and one that lost data cannot (KIP-966)");
+        suggest(&["elr=on"], "a replica with all committed records can then be elected, and one that lost data cannot");
     }
     // Flushing helps only against a power failure. A faulty or replaced disk loses flushed records too.
     if destroyed_replicas(story) == 0 && lost_unflushed_data(story) {
@@ -80,7 +93,7 @@ pub(super) fn suggestions(story: &LossStory<'_>, names: &Names) -> Vec<Suggestio
 
 /// Returns the advice for a loss that no setting prevents.
 pub(super) fn without_settings(story: &LossStory<'_>) -> String {
-    if destroyed_replicas(story) > 0 {
+    if destroyed_replicas(story) > 0 && story.replicas >= 2 {
         "No setting prevents this loss. Use more replicas on disks that fail independently, and raise \
          min.insync.replicas to match."
     } else if story.replicas < 2 {
@@ -100,6 +113,10 @@ fn removals<'s>(story: &'s LossStory<'_>) -> impl Iterator<Item = CopyRemoval> +
     story.removals.iter().map(|removal| removal.how)
 }
 
+fn is_disk_loss(how: CopyRemoval) -> bool {
+    how.is_of_whole_disk() || matches!(how, CopyRemoval::Recovered { .. })
+}
+
 fn used_high_watermark(story: &LossStory<'_>) -> bool {
     removals(story).any(|how| matches!(how, CopyRemoval::Cut { why: TruncationReason::HighWatermark, .. }))
 }
@@ -110,14 +127,13 @@ fn lost_unflushed_data(story: &LossStory<'_>) -> bool {
 
 /// Returns whether one replica lost the record from its disk but KIP-966 would have elected another replica that still had it.
 fn needs_eligible_leaders(story: &LossStory<'_>) -> bool {
-    let is_disk_loss = |how| matches!(how, CopyRemoval::DiskReplaced | CopyRemoval::Recovered { .. });
     story.was_elsewhere && !story.has_eligible_leaders && removals(story).any(is_disk_loss)
 }
 
 /// Counts the replicas that lost the record because a disk was faulty or was replaced.
 fn destroyed_replicas(story: &LossStory<'_>) -> usize {
     let is_destroyed = |how: &CopyRemoval| {
-        matches!(how, CopyRemoval::Recovered { disk: DiskHistory::Lied | DiskHistory::Corrupted, .. } | CopyRemoval::DiskReplaced)
+        how.is_of_whole_disk() || matches!(how, CopyRemoval::Recovered { disk: DiskHistory::Lied | DiskHistory::Corrupted, .. })
     };
     removals(story).filter(is_destroyed).count()
 }

@@ -26,21 +26,24 @@ pub(super) enum DiskHistory {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum CopyRemoval {
     /// The replica truncated its log.
-    Cut {
-        from: Offset,
-        to: Offset,
-        why: TruncationReason,
-    },
+    Cut { from: Offset, to: Offset, why: TruncationReason },
     /// The log lost records during recovery. The `disk` field identifies the disk failure that caused the loss.
-    Recovered {
-        end: Offset,
-        disk: DiskHistory,
-    },
+    Recovered { end: Offset, disk: DiskHistory },
     /// The partition was reassigned, and the replica deleted its log.
     Deleted,
+    /// The broker lost its disk in a crash.
+    DiskLost,
+    /// The broker's disk was replaced while the broker was down.
     DiskReplaced,
     /// A different record was written at the same offset.
     Overwritten,
+}
+
+impl CopyRemoval {
+    /// Returns whether the replica lost its entire disk.
+    pub(super) fn is_of_whole_disk(self) -> bool {
+        matches!(self, Self::DiskLost | Self::DiskReplaced)
+    }
 }
 
 impl fmt::Display for CopyRemoval {
@@ -63,6 +66,7 @@ impl fmt::Display for CopyRemoval {
                 write!(f, "recovered its log only up to offset {end}, because {why}")
             }
             Self::Deleted => f.write_str("deleted its log because the partition was reassigned"),
+            Self::DiskLost => f.write_str("lost its disk"),
             Self::DiskReplaced => f.write_str("restarted with an empty disk"),
             Self::Overwritten => f.write_str("overwrote the record with a different one"),
         }

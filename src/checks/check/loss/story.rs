@@ -8,13 +8,14 @@ use bytes::Bytes;
 
 use super::super::{CheckResult, Place};
 use super::removal::{CopyRemoval, DiskHistory, Removal};
+use crate::check::shared::elections::{Election, Elections};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
 use crate::trace::Names;
 use crate::trace::keys::escaped;
 use tribunal_model::event::{
-    Acks, ClientFact, ControllerFact, DiskFault, Event, Fact, LogFact, PartitionFacts, RecoveryFacts, ReplicaFact, SentRecord,
-    WorldFact,
+    Acks, ClientFact, ControllerFact, CrashKind, DiskFault, Event, Fact, LogFact, PartitionFacts, RecoveryFacts, ReplicaFact,
+    SentRecord, WorldFact,
 };
 use tribunal_model::files::{FileName, FilePath, Folder};
 use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, Step};
@@ -34,6 +35,10 @@ pub(super) struct LossStory<'a> {
     pub(super) by: Option<BrokerId>,
     pub(super) acked_at: Step,
     pub(super) copies: Copies,
+    /// The election that had already replaced the acknowledging broker when that broker appended the record, if any.
+    pub(super) deposed_by: Option<Election>,
+    /// The event at which a leader without the record took over, if that happened before the acknowledgment arrived.
+    pub(super) takeover: Option<&'a Event>,
     pub(super) doomed_at: Option<Step>,
     pub(super) removals: Vec<Removal>,
     pub(super) holders: BrokerSet,
@@ -83,10 +88,19 @@ impl<'a> LossStory<'a> {
         })?;
         let mut fold = Fold::new(place, digest, event.step);
         let mut was_elsewhere = false;
-        for event in events {
-            fold.observe(event);
-            was_elsewhere |= result.step == Some(event.step) && !fold.holding().is_empty();
+        let mut takeover = None;
+        for later in events {
+            fold.observe(later);
+            was_elsewhere |= result.step == Some(later.step) && fold.holding().iter().any(|it| !fold.lost_disks.contains_key(it));
+            if let Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, .. }) = &later.fact
+                && *partition == place.partition
+                && later.step < event.step
+                && fold.ledger.newest_leader == Some((later.process, *epoch))
+            {
+                takeover = Some(later);
+            }
         }
+        fold.finish();
         let doom = result.step.and_then(|step| events.iter().find(|event| event.step == step));
         let facts = fold.ledger.facts.clone();
         let sent = events.iter().take_while(|earlier| earlier.step < event.step).filter_map(|earlier| match &earlier.fact {
@@ -111,6 +125,8 @@ impl<'a> LossStory<'a> {
             acks,
             by,
             acked_at: event.step,
+            deposed_by: fold.deposed_by,
+            takeover: takeover.filter(|_| result.step == Some(event.step)),
             doomed_at: result.step,
             holders: fold.holders(),
             now: fold.leader_now(events),
@@ -137,7 +153,15 @@ impl<'a> LossStory<'a> {
             Fact::Log(LogFact::LogRecovered { recovery }) => {
                 format!("{name}, the only member of the ISR, restarted without the record (log end offset {})", recovery.end)
             }
-            Fact::Client(_) => "a leader without the record had already been elected".to_owned(),
+            Fact::World(_) => format!("{name} lost its disk, and no other replica had the record"),
+            Fact::Client(_) => match self.takeover {
+                Some(takeover) => format!(
+                    "{} had been the leader since {} and did not have the record",
+                    names.process(takeover.process),
+                    takeover.at
+                ),
+                None => "a leader without the record had already been elected".to_owned(),
+            },
             other => other.name().to_owned(),
         }
     }
@@ -152,10 +176,15 @@ pub(super) struct Fold {
     epoch: Option<LeaderEpoch>,
     copies: Copies,
     pub(super) removals: Vec<Removal>,
+    is_acknowledged: bool,
     was_committed: bool,
     was_unclean: bool,
     has_eligible_leaders: bool,
     disks: SortedMap<ProcessId, DiskHistory>,
+    /// The servers that lost their disks in a crash and have not restarted, each with the step of the crash.
+    lost_disks: SortedMap<ProcessId, Step>,
+    elections: Elections,
+    deposed_by: Option<Election>,
 }
 
 impl Fold {
@@ -169,10 +198,14 @@ impl Fold {
             epoch: None,
             copies: Copies::default(),
             removals: Vec::new(),
+            is_acknowledged: false,
             was_committed: false,
             was_unclean: false,
             has_eligible_leaders: false,
             disks: SortedMap::new(),
+            lost_disks: SortedMap::new(),
+            elections: Elections::default(),
+            deposed_by: None,
         }
     }
 
@@ -194,15 +227,26 @@ impl Fold {
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) if self.is_mine(*partition) => {
                 self.change(now);
             }
-            Fact::Controller(ControllerFact::LeaderElected { partition, clean: false, .. }) if self.is_mine(*partition) => {
+            Fact::Controller(ControllerFact::LeaderElected { partition, clean, leader, epoch, .. }) if self.is_mine(*partition) => {
                 // An election before the acknowledgment cannot have caused the loss.
-                self.was_unclean |= event.step > self.acked_at;
+                self.was_unclean |= !clean && event.step > self.acked_at;
+                if let Some(leader) = *leader {
+                    self.elections.add(Election { leader, epoch: *epoch, step: event.step, at: event.at });
+                }
             }
-            Fact::World(WorldFact::DiskReplaced { .. }) => {
-                self.watch(event, CopyRemoval::DiskReplaced, |ledger| ledger.copy_mut(event.process).restart(Offset::ZERO));
+            Fact::World(WorldFact::DiskReplaced { .. }) => match self.lost_disks.remove(&event.process) {
+                Some(crash) => self.empty_disk(event.process, crash, CopyRemoval::DiskLost),
+                None => self.empty_disk(event.process, event.step, CopyRemoval::DiskReplaced),
+            },
+            // The simulator may protect the disk after a random crash, in which case the server restarts with its data.
+            Fact::World(WorldFact::ProcessStarted { .. }) => {
+                self.lost_disks.remove(&event.process);
             }
             Fact::World(fact) if fact.is_end_of_process() => {
                 self.ledger.forget_role(event.process);
+                if let WorldFact::ProcessCrashed { kind: CrashKind::DiskReplaced, .. } = fact {
+                    self.lost_disks.insert(event.process, event.step);
+                }
             }
             Fact::World(WorldFact::DiskFaulted { file, fault }) if self.is_of_segment(*file) => match fault {
                 DiskFault::SyncLied => self.blame(event.process, DiskHistory::Lied),
@@ -218,11 +262,35 @@ impl Fold {
             _ => {}
         }
         if event.step == self.acked_at {
+            self.is_acknowledged = true;
             self.count_copies();
         }
     }
 
+    /// Removes the record from the lost disks of the servers that never restarted. Call this method after the last event.
+    pub(super) fn finish(&mut self) {
+        for (process, crash) in std::mem::take(&mut self.lost_disks) {
+            self.empty_disk(process, crash, CopyRemoval::DiskLost);
+        }
+        self.removals.sort_by_key(|removal| removal.step);
+    }
+
+    fn empty_disk(&mut self, process: ProcessId, step: Step, how: CopyRemoval) {
+        // A broker can crash while its acknowledgment is still in flight, so the removal counts even if it precedes that event.
+        if self.has(process) && self.is_acknowledged {
+            self.removals.push(Removal { step, process, how });
+        }
+        self.ledger.copy_mut(process).restart(Offset::ZERO);
+    }
+
     fn observe_log(&mut self, event: &Event, fact: &LogFact) {
+        if let LogFact::RecordsAppended { partition, batch } = fact
+            && self.is_mine(*partition)
+            && event.step < self.acked_at
+            && batch.records.iter().any(|record| (record.offset, record.digest) == (self.place.offset, self.digest))
+        {
+            self.deposed_by = self.elections.replacing(event.process, batch.leader_epoch);
+        }
         match fact {
             LogFact::RecordsAppended { partition, batch } | LogFact::RecordsReplicated { partition, batch, .. }
                 if self.is_mine(*partition) =>

@@ -15,11 +15,12 @@
 //!   the next segment leaves no file that records the start offset. The log then starts at the last checkpoint, as in Kafka's
 //!   `LogLoader`.
 //! * Records that the log cleaner has removed or was removing may be missing, even at the end of the log.
+//! * A log with no synced record may be missing entirely after a power failure, because its directory entry may be unsynced.
 //! * A batch's checksum does not cover the leader epoch, so bit rot can change a record's epoch without being detected.
 //!
 //! The check fails at a `LogRecovered` event if the log has a changed record, a gap, unexplained extra records or an end offset
-//! that is too low. If the disk returned corrupted data, the log may end at any earlier offset. If the replica is in the ISR,
-//! `committed-kept` and `strong-isr` may also fail.
+//! that is too low. If the disk returned corrupted data, the log may end at any offset from its start offset onward. If the replica
+//! is in the ISR, `committed-kept` and `strong-isr` may also fail.
 //!
 //! The check is not exercised if no log was recovered.
 
@@ -85,12 +86,14 @@ impl RecoveryPrefix {
         if old.end() == old.start {
             return None; // The log was empty, so there was nothing to recover.
         }
+        // If nothing above the log start offset was synced, a power failure may remove the log's whole directory.
+        if old.has_lost_unsynced && old.flushed <= old.start {
+            return None;
+        }
         let (least, why) = match old.disk {
             DiskState::Whole => (old.gaps.before(old.end()), "the disk lost no data"),
-            // If nothing above the log start offset was synced, even the log's directory may be missing.
-            DiskState::LostUnsynced if old.flushed == old.start => (Offset::ZERO, ""),
             DiskState::LostUnsynced => (old.gaps.before(old.flushed), "the missing records had been synced"),
-            DiskState::Corrupted => (old.start, ""),
+            DiskState::Corrupted => (old.start, "corruption cannot remove the log start offset"),
         };
         (recovery.end < least).then(|| {
             (

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use tribunal_model::ids::{BrokerEpoch, BrokerId, BrokerSet, Incarnation, Offset, ProcessId, VoterKey};
+use tribunal_model::ids::{BrokerEpoch, BrokerId, BrokerSet, Incarnation, Offset, ProcessId, Step, VoterKey};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{Duration, Instant};
 
@@ -34,11 +34,16 @@ pub(in crate::check) struct Liveness {
     /// The time of the controller's latest decision. Decisions are tracked separately from commits because the controller also
     /// commits no-op records.
     pub(in crate::check) metadata_changed_at: Instant,
+    /// Whether an operator has changed `min.insync.replicas` during the run.
+    pub(in crate::check) has_min_isr_changed: bool,
+    /// The servers that lost their disks in a crash and have not restarted, each with the step of the crash.
+    pub(in crate::check) lost_disks: SortedMap<ProcessId, Step>,
 }
 
 impl Liveness {
     pub(in crate::check) fn start(&mut self, process: ProcessId) {
         self.alive.insert(process);
+        self.lost_disks.remove(&process);
         self.paused.remove(&process);
         if let Some(broker) = broker_of(process) {
             self.brokers = self.brokers.with(broker);

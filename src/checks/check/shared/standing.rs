@@ -10,6 +10,13 @@ impl PartitionLedger {
         self.facts.as_ref().map_or(BrokerSet::EMPTY, |facts| facts.isr.union(facts.elr))
     }
 
+    /// Returns the replicas that the controller elects without an unclean election. If there is no ISR member and no eligible
+    /// leader replica, the controller falls back to the last known leader (KIP-966).
+    pub(in crate::check) fn electable(&self) -> BrokerSet {
+        let last_known = self.facts.as_ref().map_or(BrokerSet::EMPTY, |facts| facts.last_known_elr);
+        if self.candidates().is_empty() { last_known } else { self.candidates() }
+    }
+
     /// Returns whether a replica can be elected cleanly.
     pub(in crate::check) fn is_candidate(&self, process: ProcessId) -> bool {
         matches!(process, ProcessId::Broker(broker) if self.candidates().contains(broker))

@@ -1,13 +1,16 @@
 //! Finds the parts of a cluster that have not converged.
 
 use super::quiet::Unsettled;
-use crate::check::ViolationKind;
 use crate::check::group::settled;
-use crate::check::shared::ledger::PartitionLedger;
+use crate::check::shared::ledger::{Ledger, PartitionLedger};
+use crate::check::shared::liveness::Liveness;
 use crate::check::shared::log_copy::LogCopy;
 use crate::check::shared::state::SharedState;
-use tribunal_model::event::{counted, is_internal};
+use crate::check::{KafkaFault, ViolationKind};
+use crate::trace::Names;
+use tribunal_model::event::{GroupId, OFFSETS_TOPIC, counted, is_internal, offsets_partition};
 use tribunal_model::ids::{BrokerSet, Offset, ProcessId};
+use tribunal_model::sorted::SortedSet;
 use tribunal_model::time::Instant;
 
 /// Returns the first convergence failure in the cluster, ignoring consumer groups.
@@ -41,28 +44,57 @@ pub(super) fn first_unsettled(state: &SharedState, now: Instant) -> Option<Unset
 
 /// Returns the first consumer group that has not converged.
 pub(super) fn first_unsettled_group(state: &SharedState) -> Option<Unsettled> {
-    // A group cannot converge while a subscribed partition or its coordinator's partition has no leader.
     let is_led = |partition: &&PartitionLedger| {
         partition.facts.as_ref().is_some_and(|facts| facts.leader.is_some_and(|leader| state.live.recognised().contains(leader)))
     };
-    let is_all_led =
-        state.ledger.data_partitions().filter(|partition| partition.facts.is_some()).all(|partition| is_led(&partition));
-    if !is_all_led {
-        return None;
-    }
-    let known = state.ledger.data_partitions().filter(is_led).map(|partition| partition.partition).collect();
-    settled::first_unsettled(&state.groups, &known, &state.names)
+    let led: SortedSet<_> = state.ledger.data_partitions().filter(is_led).map(|partition| partition.partition).collect();
+    let is_of_offsets =
+        |partition: &&PartitionLedger| partition.facts.is_some() && state.names.topic(partition.partition.topic) == OFFSETS_TOPIC;
+    let offsets: Vec<_> = state.ledger.data_partitions().filter(is_of_offsets).map(|partition| partition.partition).collect();
+    // A group cannot converge while it has no coordinator. No other leaderless partition prevents a rebalance.
+    let has_coordinator = |group: &GroupId| {
+        let own = offsets_partition(group, u32::try_from(offsets.len()).unwrap_or(u32::MAX));
+        offsets.iter().filter(|partition| partition.partition == own).all(|partition| led.contains(partition))
+    };
+    settled::first_unsettled(&state.groups, has_coordinator, &led, &state.names)
+}
+
+/// Returns the first partition that has a live replica but will never get a leader without an unclean election. Also returns the
+/// known Kafka bug that caused this state, if any. Partitions that no known bug explains come first.
+pub(in crate::check) fn first_unelectable(
+    ledger: &Ledger,
+    live: &Liveness,
+    names: &Names,
+) -> Option<(Unsettled, Option<KafkaFault>)> {
+    let unelectable = ledger.data_partitions().filter_map(|partition| {
+        let (facts, up) = (partition.facts.as_ref()?, live_replicas(live, partition));
+        if facts.leader.is_some() || up.is_empty() || !partition.electable().is_empty() {
+            return None;
+        }
+        let detail = format!(
+            "{}: the partition has no leader and no replica is eligible for election, although it has live replicas ({})",
+            names.partition(partition.partition),
+            names.brokers(up)
+        );
+        let fault = (partition.has_cleared_candidates && live.has_min_isr_changed).then_some(KafkaFault::NoEligibleLeader);
+        Some(((ViolationKind("no-partition-leader"), Some(partition.place(Offset::ZERO)), detail), fault))
+    });
+    unelectable.min_by_key(|(_, fault)| fault.is_some())
+}
+
+/// Returns the replicas whose brokers are running and whose logs are readable.
+fn live_replicas(live: &Liveness, partition: &PartitionLedger) -> BrokerSet {
+    let is_offline = |broker| partition.copy(ProcessId::Broker(broker)).is_some_and(|copy| copy.is_offline);
+    let replicas = partition.facts.iter().flat_map(|facts| facts.replicas.iter().copied());
+    replicas.filter(|broker| live.recognised().contains(*broker) && !is_offline(*broker)).collect()
 }
 
 fn partition_unsettled(state: &SharedState, partition: &PartitionLedger, now: Instant) -> Option<(ViolationKind, Offset, String)> {
     let facts = partition.facts.as_ref()?;
-    let replicas: BrokerSet = facts.replicas.iter().copied().collect();
-    let is_offline = |broker| partition.copy(ProcessId::Broker(broker)).is_some_and(|copy| copy.is_offline);
-    let live = replicas.iter().filter(|broker| state.live.recognised().contains(*broker) && !is_offline(*broker));
-    let live: BrokerSet = live.collect();
-    // If no ISR member or eligible leader replica is live, no clean election is possible. The partition stays leaderless until one
-    // of those replicas returns.
-    if partition.candidates().iter().all(|broker| !live.contains(broker)) {
+    let live = live_replicas(&state.live, partition);
+    // If no electable replica is live, the partition stays leaderless until one of those replicas returns. `first_unelectable`
+    // covers a partition that has no electable replica at all.
+    if partition.electable().iter().all(|broker| !live.contains(broker)) {
         return None;
     }
     let leaderless = || {

@@ -256,7 +256,11 @@ impl<'a> Narrator<'a> {
         Some(match &event.fact {
             Fact::Client(ClientFact::SendAcknowledged { by: Some(leader), .. }) => {
                 let leader_name = self.names.process(ProcessId::Broker(*leader)).into_owned();
-                let it = if self.previous == record.steps.first().copied() { "it" } else { "the record" };
+                let previous =
+                    self.previous.filter(|step| record.steps.contains(step)).and_then(|step| event_at(self.events, step));
+                let is_after_send =
+                    previous.is_some_and(|event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. })));
+                let it = if is_after_send { "it" } else { "the record" };
                 (leader_name, format!("acknowledges {it} at offset {offset}; {}", self.replication(record, *leader)))
             }
             Fact::Replica(ReplicaFact::BecameLeader { end, .. }) if *end <= offset => {

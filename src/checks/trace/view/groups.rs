@@ -196,7 +196,14 @@ impl GroupView {
                 (self.state, self.since) = (Some(GroupState::Dead), at);
                 self.members.clear();
             }
-            GroupFact::GroupProtocolChanged { to, .. } => self.kind = Some(*to),
+            GroupFact::GroupProtocolChanged { to, .. } => {
+                self.kind = Some(*to);
+                // An upgraded group starts from its classic assignment (`ConsumerGroup.fromClassicGroup`), and a classic group has
+                // no reconciled assignments.
+                for member in &mut self.members {
+                    member.reconciled = (*to == GroupKind::Consumer).then(|| (self.epoch, Arc::new(member.target.clone())));
+                }
+            }
             GroupFact::GroupLoaded { kind, state, members, .. } => {
                 (self.kind, self.state, self.since) = (Some(*kind), Some(*state), at);
                 self.members.clear();

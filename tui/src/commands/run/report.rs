@@ -162,7 +162,7 @@ impl Report<'_> {
                     Some(producer) => format!("With this fix, {producer} loses no records in this run:"),
                     None => "With this fix, the check passes in this run:".to_owned(),
                 };
-                printer.row(Color::Plain, "  Fix    ", &format!("Set {}. {effect}", fix.settings.join(" and ")))?;
+                printer.row(Color::Plain, "  Fix    ", &format!("{}. {effect}", fix.action()))?;
             }
             (_, Some(advice)) => return printer.row(Color::Plain, "  Fix    ", advice),
             (Some(fix), None) => printer.row(Color::Plain, "  Fix    ", &fix.text)?,

@@ -115,7 +115,7 @@ impl Ledger {
             let copy = ledger.copy_mut(process);
             copy.restart(Offset::ZERO);
             copy.cache = EpochModel::default();
-            copy.disk = DiskState::Whole;
+            (copy.disk, copy.has_lost_unsynced) = (DiskState::Whole, false);
         }
     }
 
@@ -158,6 +158,8 @@ pub(in crate::check) struct PartitionLedger {
     pub(in crate::check) is_deleted: bool,
     /// Whether every eligible replica shut down uncleanly (KIP-966), in which case records may be lost.
     pub(in crate::check) is_beyond_promise: bool,
+    /// Whether a change to `min.insync.replicas` left the partition with no replica that the controller can elect.
+    pub(in crate::check) has_cleared_candidates: bool,
     /// Any records committed before this epoch may be lost because every eligible replica shut down uncleanly.
     pub(in crate::check) given_up_before: LeaderEpoch,
     /// Recent values of the leader's log end offset.
@@ -185,6 +187,7 @@ impl PartitionLedger {
             least_replicas: usize::MAX,
             is_deleted: false,
             is_beyond_promise: false,
+            has_cleared_candidates: false,
             given_up_before: LeaderEpoch::ZERO,
             pace: CommitPace::default(),
             transactions: CopyTransactions::default(),
@@ -442,6 +445,7 @@ impl PartitionLedger {
         let copy = self.copy_mut(process);
         copy.remember();
         copy.disk = copy.disk.max(disk);
+        copy.has_lost_unsynced |= disk == DiskState::LostUnsynced;
         copy.is_suspect = true;
         copy.has_registered = false;
         self.excuse(process);

@@ -96,6 +96,8 @@ pub(in crate::check) struct LogCopy {
     pub(in crate::check) cache: EpochModel,
     /// The worst disk fault that has affected this log since the last recovery.
     pub(in crate::check) disk: DiskState,
+    /// Whether the disk has lost unsynced data of this log since the last recovery. `disk` does not show this after a worse fault.
+    pub(in crate::check) has_lost_unsynced: bool,
     /// The offsets of records that were removed by compaction but still count as present.
     pub(in crate::check) gaps: Ranges,
     /// The end offset (exclusive) of the range that the log cleaner is currently cleaning. The cleaner may already have removed
@@ -140,6 +142,7 @@ impl LogCopy {
             quorum: LeaderQuorum::default(),
             cache: EpochModel::default(),
             disk: DiskState::Whole,
+            has_lost_unsynced: false,
             gaps: Ranges::default(),
             cleaning_to: None,
             agreed: Offset::ZERO,

@@ -32,7 +32,7 @@ impl LogCopy {
         self.cache = EpochModel::read_back(&recovery.epochs);
         // A clean shutdown flushes every log before it writes the clean shutdown marker file (`LogManager.shutdown`).
         self.flushed = if recovery.was_clean { self.end() } else { old.flushed.min(self.end()) };
-        self.disk = DiskState::Whole;
+        (self.disk, self.has_lost_unsynced) = (DiskState::Whole, false);
         self.cleaning_to = None;
         gone
     }

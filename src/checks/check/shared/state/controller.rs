@@ -39,6 +39,7 @@ impl SharedState {
                 let allows_any_leader = change.key == UNCLEAN && change.value.as_deref() == Some("true");
                 // The flag stays set for the rest of the run, because disabling the setting does not restore lost records.
                 self.promises.unclean_leader_election |= allows_any_leader;
+                self.live.has_min_isr_changed |= change.key == "min.insync.replicas";
                 for topic in self.keeping.change(change, self.live.metadata_end) {
                     checks.notify(self, ObservedChange::TopicConfigured { topic });
                 }
@@ -63,7 +64,11 @@ impl SharedState {
             return; // A new or restarted controller re-emits changes that may not have been reported.
         }
         let before = ledger.facts.clone();
+        let was_electable = !ledger.electable().is_empty();
         ledger.change(Arc::clone(now));
+        // A reassignment can also remove the last electable replica, but it changes the replica list.
+        let is_cleared = was_electable && before.as_ref().is_some_and(|before| before.replicas == now.replicas);
+        ledger.has_cleared_candidates = ledger.electable().is_empty() && (ledger.has_cleared_candidates || is_cleared);
         // If every eligible replica shut down uncleanly, store that fact before notifying the checks, so that they do not report
         // the resulting data loss as a violation.
         if before.as_ref().is_some_and(|before| is_beyond_promise(before, now, self.unclean_shutdowns)) {

@@ -3,7 +3,7 @@
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
 use crate::check::shared::log_copy::DiskState;
-use tribunal_model::event::{DiskFault, Event, FaultFact, WorldFact};
+use tribunal_model::event::{CrashKind, DiskFault, Event, FaultFact, WorldFact};
 use tribunal_model::files::{FileName, FilePath, Folder};
 use tribunal_model::ids::{ProcessId, TopicPartition};
 
@@ -30,6 +30,9 @@ impl SharedState {
             WorldFact::ProcessStarted { .. } => self.live.start(process),
             _ if fact.is_end_of_process() => {
                 self.live.stop(process);
+                if let WorldFact::ProcessCrashed { kind: CrashKind::DiskReplaced, .. } = fact {
+                    self.live.lost_disks.insert(process, event.step);
+                }
                 self.ledger.forget_roles(process);
                 self.sends.abandon(process);
                 self.end_member(event);
@@ -45,6 +48,7 @@ impl SharedState {
             WorldFact::DiskReplaced { .. } => {
                 self.ledger.empty_disk(process);
                 self.live.replace_disk(process);
+                checks.notify(self, ObservedChange::DiskReplaced);
             }
             WorldFact::DiskFaulted { file, fault } => self.fail_disk(checks, *file, *fault),
             WorldFact::ClockSet { .. } | WorldFact::ClockJumped { .. } => self.keeping.set_clock(event, fact),

@@ -1,0 +1,120 @@
+//! Tests situations that look like violations but are not, and a leaderless partition that must not look like a recovery.
+#![allow(clippy::expect_used, reason = "a test fails if an expected value is missing")]
+
+use tribunal::check::{KafkaFault, Status};
+use tribunal::event::{Fact, LogFact};
+use tribunal::scenario::Scenario;
+use tribunal::trial::{Outcome, Trial};
+
+fn run(body: &str) -> Outcome {
+    let text = format!("name = \"alarm\"\nedition = 2\nrandomness = \"none\"\n{body}");
+    Trial::of(&Scenario::read(&text, "alarm.toml").unwrap_or_else(|error| panic!("{error}"))).run(1)
+}
+
+fn status(outcome: &Outcome, check: &str) -> Status {
+    outcome.check(check).expect("the check exists").status
+}
+
+fn assert_nothing_is_violated(outcome: &Outcome) {
+    let violated: Vec<_> = outcome.checks.iter().filter(|check| check.status == Status::Violated).collect();
+    assert!(violated.is_empty(), "{violated:?}");
+}
+
+/// The group is downgraded when new1 stops and upgraded when new1 returns. The classic generation in between moves orders-1.
+#[test]
+fn a_commit_after_a_downgrade_and_an_upgrade_is_not_stale() {
+    let outcome = run(r#"duration = "2.4s"
+        cluster = { brokers = 3 }
+        topics = [{ name = "orders", partitions = 2 }]
+        consumers = [
+            { id = "new1", group = "g", config = { "group.protocol" = "consumer" }, topics = ["orders"] },
+            { id = "back1", group = "g", topics = ["orders"] },
+            { id = "back2", group = "g", topics = ["orders"] },
+        ]
+        faults = [{ at = "0.5s", shutdown = "b1" }, { at = "1s", restart-after = "1s", shutdown = "new1" }]"#);
+    assert!(outcome.events().iter().filter(|event| event.fact.name() == "GroupProtocolChanged").count() >= 2);
+    assert_eq!(status(&outcome, "no-stale-commit"), Status::Ok);
+}
+
+/// The first power failure makes b2 recreate its metadata directory, whose entry it never syncs. The second power failure removes
+/// that directory after a short read has marked the log as corrupted.
+#[test]
+fn a_corrupted_log_that_was_never_synced_may_vanish_in_a_power_failure() {
+    let outcome = run(r#"duration = "8s"
+        cluster = { brokers = 2, config = { "metadata.log.max.record.bytes.between.snapshots" = 500 } }
+        faults = [
+            { at = "5.3s", replace-disk = "b2", restart-after = "50ms" },
+            { at = "5.356s", power-off = "b2", restart-after = "4ms" },
+            { at = "5.4s", disk = { of = "b2", fault = "short-read", times = 1 } },
+            { at = "5.6s", power-off = "b2", restart-after = "200ms" },
+        ]"#);
+    let after_short_read = outcome.events().iter().skip_while(|event| event.fact.name() != "DiskFaulted");
+    assert_eq!(after_short_read.filter(|event| event.fact.name() == "LogCreated").count(), 1, "the directory was lost");
+    assert_eq!(status(&outcome, "recovery-prefix"), Status::Ok);
+}
+
+/// The third record of the first incarnation is delayed, and is stored between the two records of the second incarnation.
+#[test]
+fn order_is_not_compared_across_incarnations_of_a_producer() {
+    for idempotence in [true, false] {
+        let outcome = run(&format!(
+            r#"duration = "20s"
+            cluster = {{ brokers = 1 }}
+            topics = [{{ name = "orders" }}]
+            consumers = [{{ id = "c1", assign = ["orders-0"], from = "beginning" }}]
+            faults = [
+                {{ at = "1s", delay = {{ from = "shop", to = "b1", by = "500ms" }}, heal-after = "50ms" }},
+                {{ at = "1.1s", crash = "shop", restart-after = "50ms" }},
+            ]
+            [[producers]]
+            id = "shop"
+            topic = "orders"
+            config = {{ "enable.idempotence" = {idempotence} }}
+            send = [{{ at = "0.5s", value = "a" }}, {{ at = "0.6s", value = "b" }}, {{ at = "1.01s", value = "late" }},
+                {{ at = "1.3s", value = "c" }}, {{ at = "2s", value = "d" }}]"#
+        ));
+        let sent = outcome.events().iter().filter_map(|event| match &event.fact {
+            Fact::Client(tribunal::event::ClientFact::SendInvoked { record, .. }) => Some(record.digest),
+            _ => None,
+        });
+        let sent: Vec<_> = sent.collect();
+        let stored = outcome.events().iter().flat_map(|event| match &event.fact {
+            Fact::Log(LogFact::RecordsAppended { batch, .. }) => batch.records.as_slice(),
+            _ => &[],
+        });
+        let order: Vec<usize> = stored.filter_map(|record| sent.iter().position(|digest| *digest == record.digest)).collect();
+        assert_eq!(order, [0, 1, 3, 2, 4]);
+        assert_eq!(status(&outcome, "offset-order"), Status::Ok);
+        assert_nothing_is_violated(&outcome);
+    }
+}
+
+/// Both replicas shut down, `min.insync.replicas` changes, and both replicas return.
+const LEADERLESS: &str = r#"profile = "kafka"
+    cluster = { brokers = 3 }
+    topics = [{ name = "orders", assignment = [[1, 2]], config = { "min.insync.replicas" = 2 } }]
+    faults = [{ at = "15s", shutdown = "b1", restart-after = "35s" }, { at = "25s", shutdown = "b2", restart-after = "30s" }]
+    admin = [{ at = "40s", do = "set topic orders min.insync.replicas=1" }]
+"#;
+
+#[test]
+fn a_partition_without_a_leader_does_not_converge_while_its_replicas_are_up() {
+    // The shorter run ends before a quiet period has passed.
+    for duration in ["400s", "60s"] {
+        let excused = run(&format!("duration = \"{duration}\"\n{LEADERLESS}"));
+        let check = excused.check("converges").expect("the check exists");
+        assert_eq!((check.status, check.known), (Status::NotPromised, Some(KafkaFault::NoEligibleLeader)));
+        let demanded = run(&format!("duration = \"{duration}\"\n{LEADERLESS}expect = {{ holds = [\"converges\"] }}"));
+        assert_eq!((status(&demanded, "converges"), demanded.met), (Status::Violated, Some(false)));
+    }
+}
+
+#[test]
+fn a_leaderless_partition_does_not_hide_a_group_that_never_converges() {
+    let (_, stuck) = tribunal::scenario::embedded("c9-stuck-group").expect("the exhibit is built in");
+    let more = "[[topics]]\nname = \"offline\"\nassignment = [[1]]\n[[faults]]\nat = \"0.8s\"\ncrash = \"b1\"\n";
+    let scenario = Scenario::read(&format!("{stuck}\n{more}"), "stuck.toml").unwrap_or_else(|error| panic!("{error}"));
+    let outcome = Trial::of(&scenario).run(scenario.seed);
+    let check = outcome.check("converges").expect("the check exists");
+    assert!(check.status == Status::Violated && check.detail.contains("group"), "{check:?}");
+}
