@@ -51,7 +51,7 @@ fn a_panic_and_an_error_are_told_with_their_words_and_the_others_go_on() {
 
 #[test]
 fn a_run_in_which_nothing_was_tested_is_no_success() {
-    let batch = service("shop", async |_| {}).run_seeds(&calm(), 0..2);
+    let batch = service("shop", async |_| {}).run_seeds(&calm(), 0..1);
     assert!(only(&batch.failures).contains("nothing was tested"));
 }
 

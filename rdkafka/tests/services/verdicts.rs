@@ -129,7 +129,9 @@ fn records_of_two_incarnations_have_no_order() {
     let scenario = scenario.toml("topics = [{ name = \"orders\", assignment = [[1]] }]").toml(faults).build().expect("it is valid");
     let ran = service("shop", send_one).run(&scenario, 1);
     let appended = ran.outcome.events().iter().filter_map(|event| match &event.fact {
-        Fact::Log(LogFact::RecordsAppended { batch, .. }) if matches!(event.process, ProcessId::Broker(_)) => batch.records.first()?.key.clone(),
+        Fact::Log(LogFact::RecordsAppended { batch, .. }) if matches!(event.process, ProcessId::Broker(_)) => {
+            batch.records.first()?.key.clone()
+        }
         _ => None,
     });
     assert_eq!(appended.collect::<Vec<_>>(), ["first", "incarnation 2", "incarnation 1"]);

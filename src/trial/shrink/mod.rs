@@ -206,7 +206,7 @@ pub fn shrink_with_jobs(
 /// as long as it reproduces the failure.
 fn allow_remaining_problems(draft: &mut Draft) {
     let Some(scenario) = draft.read() else { return };
-    let verdict = super::Trial::of(&scenario).keep_trace(false).run(scenario.seed).verdict;
+    let verdict = Trial::of(&scenario).keep_trace(false).run(scenario.seed).verdict;
     let allowed: std::collections::BTreeSet<_> = verdict.failures.iter().filter_map(|failure| failure.allowance()).collect();
     if let Some(Value::Table(expected)) = draft.0.get_mut("expect").filter(|_| !allowed.is_empty()) {
         expected.insert("allow".to_owned(), allowed.into_iter().map(|problem| problem.name()).collect::<Vec<_>>().into());

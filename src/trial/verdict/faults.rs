@@ -21,7 +21,7 @@ pub(super) fn unused(fault: &str, kind: FailureKind, why: &str) -> FailureReason
 /// Returns a failure if a fault never fired, matched no process or names a group that no client used.
 pub(super) fn failure(index: FaultIndex, fault: &FaultSpec, activity: &Activity) -> Option<FailureReason> {
     let fail = |kind, why: &str| Some(unused(&fault.text, kind, why));
-    if let Some(why) = unknown_name(fault, activity) {
+    if let Some(why) = unknown_group(fault, activity) {
         return fail(FailureKind::UnknownGroup, &why);
     }
     if let Some(step) = activity.missed.get(&index) {
@@ -42,15 +42,14 @@ pub(super) fn failure(index: FaultIndex, fault: &FaultSpec, activity: &Activity)
 
 /// Describes a consumer group that a fault names but that no client used. Such a group still has a coordinator, so the fault would
 /// hit an arbitrary broker.
-fn unknown_name(fault: &FaultSpec, activity: &Activity) -> Option<String> {
+fn unknown_group(fault: &FaultSpec, activity: &Activity) -> Option<String> {
     let (targets, others) = fault.action.sides().unwrap_or((fault.action.victims(), &[]));
     let of_targets = targets.iter().chain(others).filter_map(|target| match target {
-        Target::Role(Role::Coordinator(group) | Role::Owner(group, ..)) => Some(("group", group, &activity.groups)),
+        Target::Role(Role::Coordinator(group) | Role::Owner(group, ..)) => Some(group),
         _ => None,
     });
     let of_response = if let FaultAction::Answer(response) = &fault.action { response.group.as_ref() } else { None };
-    let mut named = of_targets.chain(of_response.map(|group| ("group", group, &activity.groups)));
-    let (noun, name, known) = named.find(|(_, name, known)| !known.contains(*name))?;
-    let hint = nearest(name, known.iter().map(String::as_str)).map(|near| format!(" (did you mean `{near}`?)"));
-    Some(format!("names the {noun} `{name}`, which no client used{}", hint.unwrap_or_default()))
+    let group = of_targets.chain(of_response).find(|group| !activity.groups.contains(*group))?;
+    let hint = nearest(group, activity.groups.iter().map(String::as_str)).map(|near| format!(" (did you mean `{near}`?)"));
+    Some(format!("names the group `{group}`, which no client used{}", hint.unwrap_or_default()))
 }

@@ -80,7 +80,7 @@ failure_kinds! {
     FaultNotFired "fault-not-fired",
     /// The target of a fault matched no process.
     FaultMissed "fault-missed",
-    /// A fault names a consumer group or a transactional ID that no client used.
+    /// A fault names a consumer group that no client used.
     UnknownGroup "unknown-group",
     /// The scenario declares a service for which the test provides no function.
     ServiceWithoutFunction "service-without-function",

@@ -77,7 +77,7 @@ impl Verdict {
             faults::indexed(&scenario.faults).filter_map(|(index, fault)| faults::failure(index, fault, &account.activity)),
         );
         verdict.add_records(account);
-        if checks.iter().all(|check| check.name != CONVERGES || (!is_violated(check) && check.known.is_none())) {
+        if checks.iter().all(|check| check.name != CONVERGES || !is_violated(check)) {
             verdict.add_leaderless(account);
         }
         verdict.add_workload(evidence);

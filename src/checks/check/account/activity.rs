@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal_model::event::{ClientFact, Event, Fact, FaultFact, FaultIndex, GroupFact, NetworkFact, TransactionFact, WorldFact};
+use tribunal_model::event::{ClientFact, Event, Fact, FaultFact, FaultIndex, GroupFact, NetworkFact, WorldFact};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::time::Instant;
 
@@ -27,8 +27,6 @@ pub struct Activity {
     pub affected_messages: BTreeSet<FaultIndex>,
     /// The IDs of the consumer groups that a client used.
     pub groups: BTreeSet<String>,
-    /// The transactional IDs that a client used.
-    pub transactional_ids: BTreeSet<String>,
     /// The clients that tried to connect to a broker.
     pub connected: BTreeSet<ProcessId>,
     /// The clients that received a record or the acknowledgment of a record.
@@ -45,12 +43,10 @@ impl Activity {
             }
             Fact::Client(ClientFact::PollReturned { poll }) if !poll.records.is_empty() => _ = self.active.insert(process),
             Fact::Client(ClientFact::Subscribed { group, .. })
-            | Fact::Group(GroupFact::MemberJoined { group, .. } | GroupFact::OffsetCommitted { group, .. }) => {
-                insert(&mut self.groups, group.as_str());
-            }
-            Fact::Client(ClientFact::TransactionCalled { id, .. })
-            | Fact::Transaction(TransactionFact::TransactionChanged { id, .. }) => {
-                insert(&mut self.transactional_ids, id.as_str());
+            | Fact::Group(GroupFact::MemberJoined { group, .. } | GroupFact::OffsetCommitted { group, .. })
+                if !self.groups.contains(group.as_str()) =>
+            {
+                self.groups.insert(group.as_str().to_owned());
             }
             Fact::Fault(FaultFact::FaultStruck { fault, .. }) => _ = self.fired.insert(*fault),
             Fact::Fault(FaultFact::FaultMissed { fault }) => _ = self.missed.insert(*fault, event.step),
@@ -67,12 +63,5 @@ impl Activity {
             }
             _ => {}
         }
-    }
-}
-
-/// Adds a name to a set, and allocates only if the name is new.
-fn insert(names: &mut BTreeSet<String>, name: &str) {
-    if !names.contains(name) {
-        names.insert(name.to_owned());
     }
 }
