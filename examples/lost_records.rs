@@ -22,7 +22,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         // events.
         let outcome = tribunal::run(&scenario, failure.seed);
         let check = outcome.check(failure.check).ok_or("the batch reported an unknown check")?;
-        println!("\n{}", outcome.verdict(check));
+        println!("\n{}", outcome.explain(check));
         // Save the scenario to a file, because the commands printed with the verdict refer to that file. `tribunal watch` replays
         // the run step by step.
         let file = std::env::temp_dir().join("orders.toml");

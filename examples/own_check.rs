@@ -38,7 +38,7 @@ fn bills_once(commit: &str, crash_ms: u64, seed: u64) -> Result<(), TestCaseErro
         }
         _ => Ok(()),
     });
-    prop_assert!(result.status == Status::Ok, "{}", outcome.verdict(&result));
+    prop_assert!(result.status == Status::Ok, "{}", outcome.explain(&result));
     prop_assert!(!billed.is_empty(), "nothing was billed, so nothing was tested");
     Ok(())
 }

@@ -7,7 +7,7 @@
 //! # Getting started
 //!
 //! A [`Scenario`] describes a cluster, its clients and the faults to inject. [`run`] simulates the scenario with one seed and returns
-//! an [`Outcome`], which contains the run's events and the result of every check.
+//! an [`Outcome`], which contains the run's events, the result of every check and the [`Verdict`].
 //!
 //! ```
 //! use tribunal::{ClientFact, Duration, Fact, Scenario, Status};
@@ -20,10 +20,13 @@
 //!     .fault(|fault| fault.at(Duration::from_secs(2)).power_off("leader(orders-0)").restart_after(Duration::from_secs(1)))
 //!     .build()?;
 //!
-//! // Run seed 7 and look up a check by name. If the check fails, the verdict explains why.
+//! // Run seed 7 and look up a check by name. If the check fails, `explain` says why.
 //! let outcome = tribunal::run(&scenario, 7);
 //! let durable = outcome.check("acks-all-durable").expect("this is a built-in check");
-//! assert_eq!(durable.status, Status::Ok, "{}", outcome.verdict(durable));
+//! assert_eq!(durable.status, Status::Ok, "{}", outcome.explain(durable));
+//!
+//! // The verdict also fails if the run tested nothing, for example because the fault never fired.
+//! assert!(outcome.verdict.is_passed(), "{}", outcome.verdict);
 //!
 //! // Inspect the events of the run.
 //! let is_ack = |fact: &Fact| matches!(fact, Fact::Client(ClientFact::SendAcknowledged { .. }));
@@ -75,7 +78,7 @@
 //!         }
 //!         _ => Ok(()),
 //!     });
-//!     prop_assert!(result.status == Status::Ok, "{}", outcome.verdict(&result));
+//!     prop_assert!(result.status == Status::Ok, "{}", outcome.explain(&result));
 //!     prop_assert!(!billed.is_empty(), "nothing was billed, so nothing was tested");
 //! });
 //! ```

@@ -61,24 +61,6 @@ pub struct Replay {
     pub difference: Option<Step>,
 }
 
-/// How much of a recorded session a replay covers. A replay that diverges can end early.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ReplayExtent {
-    pub replayed_events: u64,
-    pub recorded_events: u64,
-    /// Whether every recorded input was still valid.
-    pub has_all_inputs: bool,
-}
-
-impl ReplayExtent {
-    /// Returns whether the replay covers the whole session. A replay that diverges may have slightly fewer events for the same
-    /// inputs, but one that lacks more than a tenth of the events has lost the connections of its clients.
-    #[must_use]
-    pub fn is_complete(self) -> bool {
-        self.has_all_inputs && self.replayed_events >= self.recorded_events - self.recorded_events / 10
-    }
-}
-
 /// Returns whether a file starts with the magic bytes of a session file.
 #[must_use]
 pub fn is_session_file(path: &Path) -> bool {
@@ -120,11 +102,6 @@ impl SessionFile {
 
     /// Replays the session. Returns [`SessionError::Damaged`] if the recorded inputs are invalid.
     pub fn replay(&self) -> Result<Replay, SessionError> {
-        self.replay_with_extent().map(|(replay, _)| replay)
-    }
-
-    /// Like [`SessionFile::replay`], but also returns how much of the session the replay covers.
-    pub fn replay_with_extent(&self) -> Result<(Replay, ReplayExtent), SessionError> {
         let mut outcome = Err(String::new());
         // The simulator assumes that its inputs are valid. Inputs recorded by another version may violate the simulator's
         // assertions, so catch any panic.
@@ -132,7 +109,16 @@ impl SessionFile {
         guard.and(outcome).map_err(SessionError::Damaged)
     }
 
-    fn run(&self) -> Result<(Replay, ReplayExtent), String> {
+    /// Returns the number of events in the recorded session's trace.
+    #[must_use]
+    pub fn recorded_events(&self) -> u64 {
+        let mut body = &self.body[..];
+        let parts = std::iter::from_fn(|| SessionPart::take(&mut body).ok());
+        // A trace has one more event than its recording, which marks the end of the run.
+        parts.map(|part| if let SessionPart::Checks(values) = part { values.len() as u64 } else { 0 }).sum::<u64>() + 1
+    }
+
+    fn run(&self) -> Result<Replay, String> {
         let mut body = &self.body[..];
         let Ok(SessionPart::Input(WorldInput::New { text, seed })) = SessionPart::take(&mut body) else {
             return Err("the recording does not start with a scenario".to_owned());
@@ -145,43 +131,42 @@ impl SessionFile {
         let mut replayed =
             Replayed { world, events: Vec::new(), unchecked: VecDeque::new(), checked: Vec::new(), buffer: Vec::new() };
         let mut difference = None;
-        let (mut fits, mut recorded_events) = (true, 0);
+        // The error of the first input that could not be applied. No further input is applied after such an error.
+        let mut invalid = None;
         loop {
-            let part = SessionPart::take(&mut body).map_err(|error| error.to_string())?;
-            if let SessionPart::Checks(values) = &part {
-                recorded_events += values.len() as u64;
-            }
-            match part {
-                // The file stores a four-byte hash for every event. The remaining file size therefore limits the number of events,
-                // even if an input's count is corrupt.
-                SessionPart::Input(input) if difference.is_none() => replayed.give(input, body.len() / 4)?,
-                SessionPart::Checks(values) if difference.is_none() => {
-                    difference = values.into_iter().find_map(|value| replayed.check(value).err());
-                }
+            match SessionPart::take(&mut body).map_err(|error| error.to_string())? {
                 // A Tribunal release that fixes a bug in the simulated cluster produces different events. Even after the replay has
                 // diverged, keep applying the recorded inputs until one of them is no longer valid.
-                SessionPart::Input(input) if fits => {
-                    let mut given = Ok(());
-                    let events_max = body.len() / 4 + EVENTS_MORE;
-                    fits = guarded(|| given = replayed.give(input, events_max)).is_ok() && given.is_ok();
-                    replayed.checked.extend(replayed.unchecked.drain(..));
+                SessionPart::Input(input) if invalid.is_none() => {
+                    // The file stores a four-byte hash for every event. The remaining file size therefore limits the number of
+                    // events, even if an input's count is corrupt.
+                    let (mut given, events_max) = (Ok(()), body.len() / 4 + EVENTS_MORE);
+                    invalid = guarded(|| given = replayed.give(input, events_max)).and(given).err();
+                }
+                SessionPart::Checks(values) if difference.is_none() => {
+                    let first = values.into_iter().find_map(|value| {
+                        let has_event = !replayed.unchecked.is_empty();
+                        replayed.check(value).err().map(|step| (step, has_event))
+                    });
+                    // The hashes follow their inputs, so an input can fail before the divergence that made it invalid is found. If
+                    // every event up to that input matches the recording, the input itself is corrupt.
+                    if let Some(error) = invalid.take_if(|_| first.is_none_or(|(_, has_event)| !has_event)) {
+                        return Err(error);
+                    }
+                    difference = first.map(|(step, _)| step);
                 }
                 SessionPart::Input(_) | SessionPart::Checks(_) => {}
                 SessionPart::End { text } => {
-                    if difference.is_none()
-                        && let Some(more) = replayed.unchecked.pop_front()
-                    {
-                        difference = Some(more.0.step);
-                        replayed.checked.push(more);
+                    if let Some(error) = invalid.filter(|_| difference.is_none()) {
+                        return Err(error);
                     }
-                    let trace = trace_of(&replayed.checked, &text, seed)?;
-                    // A trace has one more event than its recording, which marks the end of the run.
-                    let (replayed_events, recorded_events) = (trace.events.len() as u64, recorded_events + 1);
-                    return Ok((
-                        Replay { trace, difference },
-                        ReplayExtent { replayed_events, recorded_events, has_all_inputs: fits },
-                    ));
+                    difference = difference.or(replayed.unchecked.front().map(|(event, _)| event.step));
+                    replayed.checked.extend(replayed.unchecked);
+                    return Ok(Replay { trace: trace_of(&replayed.checked, &text, seed)?, difference });
                 }
+            }
+            if difference.is_some() {
+                replayed.checked.extend(replayed.unchecked.drain(..));
             }
         }
     }

@@ -59,7 +59,7 @@ pub struct Outcome {
     pub account: Option<Account>,
     /// The recorded events, unless recording was disabled with [`Trial::keep_trace`].
     pub trace: Option<Trace>,
-    /// The scenario, if the trace was kept and the scenario alone reproduces the run. [`Outcome::verdict`] reruns this scenario
+    /// The scenario, if the trace was kept and the scenario alone reproduces the run. [`Outcome::explain`] reruns this scenario
     /// with other settings.
     pub scenario: Option<Box<Scenario>>,
     /// Whether the run passed and why, and what it did not test.

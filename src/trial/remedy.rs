@@ -1,7 +1,7 @@
 //! Verifies the fixes that a verdict suggests. A fix is printed only if rerunning the same seed with that fix prevents the loss.
 
 use super::Trial;
-use crate::check::loss::{Suggestion, Verdict};
+use crate::check::loss::{Explanation, Suggestion};
 use crate::check::{Account, CheckResult, Status};
 use crate::config::{Variant, Variants};
 use crate::protocol::NewTopic;
@@ -12,21 +12,21 @@ use crate::scenario::Scenario;
 ///
 /// Returns the verdict with the first fix that prevents the loss, or with a note that no fix worked.
 #[must_use]
-pub fn confirm(verdict: Verdict, violated: &CheckResult, scenario: &Scenario, seed: u64) -> Verdict {
+pub fn confirm(explanation: Explanation, violated: &CheckResult, scenario: &Scenario, seed: u64) -> Explanation {
     let mut tried = Vec::new();
     let rules = [reachable_min_isr(scenario), current_rules(scenario)].concat();
-    for suggestion in verdict.suggestions().iter().chain(&rules) {
+    for suggestion in explanation.suggestions().iter().chain(&rules) {
         let settings: Vec<String> = suggestion.settings.iter().filter(|setting| !is_in_force(scenario, setting)).cloned().collect();
         if settings.is_empty() || tried.contains(&settings) {
             continue;
         }
-        if keeps(scenario, seed, &settings, &verdict, violated) {
+        if keeps(scenario, seed, &settings, &explanation, violated) {
             let confirmed = Suggestion::new(settings, &suggestion.reason);
-            return verdict.kept_by(&confirmed);
+            return explanation.kept_by(&confirmed);
         }
         tried.push(settings);
     }
-    if verdict.suggestions().is_empty() && tried.is_empty() { verdict } else { verdict.kept_by_none(&tried) }
+    if explanation.suggestions().is_empty() && tried.is_empty() { explanation } else { explanation.kept_by_none(&tried) }
 }
 
 /// Returns one suggested fix for each topic whose `min.insync.replicas` exceeds its replication factor.
@@ -65,12 +65,12 @@ fn is_in_force(scenario: &Scenario, setting: &str) -> bool {
 
 /// Reruns the scenario with `settings`, and returns whether the producer named in the verdict loses no acknowledged records. If the
 /// verdict names no producer, returns whether the violated check now passes.
-fn keeps(scenario: &Scenario, seed: u64, settings: &[String], verdict: &Verdict, violated: &CheckResult) -> bool {
+fn keeps(scenario: &Scenario, seed: u64, settings: &[String], explanation: &Explanation, violated: &CheckResult) -> bool {
     let Some(changed) = changed(scenario, settings) else { return false };
     let outcome = Trial::of(&changed).keep_trace(false).with_client_summary().run(seed);
     // Different settings change the run, so another producer may now lose records. Only the producer named in the verdict matters
     // here.
-    match verdict.producer() {
+    match explanation.producer() {
         Some(producer) => outcome.account.as_ref().is_some_and(|account| !has_lost(account, producer)),
         None => !outcome.checks.iter().any(|check| check.name == violated.name && check.status == Status::Violated),
     }

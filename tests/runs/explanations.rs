@@ -2,7 +2,7 @@
 #![allow(clippy::expect_used, reason = "a test fails if an expected value is missing")]
 
 use tribunal::check::Status;
-use tribunal::check::loss::Verdict;
+use tribunal::check::loss::Explanation;
 use tribunal::scenario::{Scenario, embedded};
 use tribunal::trial::Trial;
 
@@ -12,7 +12,7 @@ fn read(body: &str) -> Scenario {
 }
 
 /// Returns the explanation of a violated check and the client summary.
-fn explain(scenario: &Scenario, check: &str) -> (Verdict, String) {
+fn explain(scenario: &Scenario, check: &str) -> (Explanation, String) {
     let outcome = Trial::of(scenario).with_client_summary().run(scenario.seed);
     let check = outcome.check(check).expect("the check exists");
     assert_eq!(check.status, Status::Violated, "{check:?}");

@@ -72,25 +72,13 @@ impl Verdict {
         self.failures.push(FailureReason::new("seeds", FailureKind::Incomplete, summary));
     }
 
-    /// Adds a failure because the replay of a session differs from its recording at `step`. The replay produced `replayed` events,
-    /// and the recording has `recorded` events.
-    pub fn add_divergence(&mut self, step: Step, replayed: u64, recorded: u64) {
-        let mut summary = format!("the replay differs from the session at step {}", step.0);
-        if replayed < recorded {
-            summary += &format!(" and ends after {replayed} of its {}", counted(recorded, "event"));
-        }
+    /// Adds a failure because the replay of a session differs from its recording at `step`. The later events belong to a different
+    /// run, so they say nothing about the `recorded` events of the session.
+    pub fn add_divergence(&mut self, step: Step, recorded: u64) {
+        let (same, recorded) = (step.0, counted(recorded, "event"));
+        let summary =
+            format!("the replay differs from the session at step {same}, so only {same} of its {recorded} can be checked");
         self.fail_first(FailureReason::new("replay", FailureKind::ReplayDiverged, summary).at(Some(step)));
-    }
-
-    /// Notes that the checked events come from a replay that differs from its recording. If the replay still covers the whole
-    /// session, the checks show how this version handles the same requests. Otherwise, they cover only a part of the session, which is a
-    /// failure.
-    pub fn add_divergence_of_checked(&mut self, step: Step, (replayed, recorded): (u64, u64), is_complete: bool) {
-        if is_complete {
-            self.not_tested.push(format!("the recorded events from step {} onward, where this version's replay differs", step.0));
-        } else {
-            self.add_divergence(step, replayed, recorded);
-        }
     }
 
     /// Turns the verdict on a session's events into the verdict on its replay. The purpose of a replay is to reproduce the events,

@@ -1,6 +1,6 @@
 //! Explains the result of a run, with an explanation for each violated check and a one-line conclusion.
 
-use crate::check::loss::{Verdict, command};
+use crate::check::loss::{Explanation, command};
 use crate::check::{CheckResult, claim};
 use crate::event::RunFacts;
 use crate::scenario::{Scenario, embedded, run_text};
@@ -16,7 +16,7 @@ impl Outcome {
     /// The explanation ends with a command that reproduces the run. If the scenario was built in code, first write its `text` to
     /// the file named in that command.
     #[must_use]
-    pub fn verdict(&self, check: &CheckResult) -> Verdict {
+    pub fn explain(&self, check: &CheckResult) -> Explanation {
         let again = self.trace.as_ref().and_then(Trace::run).map(|run| {
             // A built-in scenario is run by name, and any other scenario by file name. Compare the texts, because a file may have
             // the same name as a built-in scenario.
@@ -24,20 +24,34 @@ impl Outcome {
             let ending = if is_embedded { "" } else { ".toml" };
             command(&RunFacts { scenario: format!("{}{ending}", run.scenario), ..(**run).clone() })
         });
-        self.verdict_with_command(check, again.as_deref())
+        self.explain_with_command(check, again.as_deref())
     }
 
-    /// Like [`Outcome::verdict`], but takes the command that reproduces the run as an argument.
+    /// Like [`Outcome::explain`], but takes the command that reproduces the run as an argument.
     #[must_use]
-    pub fn verdict_with_command(&self, check: &CheckResult, again: Option<&str>) -> Verdict {
-        let verdict = Verdict::of(self.events(), check, again);
+    pub fn explain_with_command(&self, check: &CheckResult, again: Option<&str>) -> Explanation {
+        let explanation = Explanation::of(self.events(), check, again);
         // Fixes cannot be verified for a custom check. Rerunning the scenario would not evaluate the custom check, so every fix
         // would appear to work.
-        let can_be_tried = (is_violated(check) || verdict.lost_record().is_some()) && claim(check.name).is_some();
+        let can_be_tried = (is_violated(check) || explanation.lost_record().is_some()) && claim(check.name).is_some();
         match self.scenario.as_deref().filter(|_| can_be_tried) {
-            Some(scenario) => remedy::confirm(verdict, check, scenario, self.seed),
-            None => verdict,
+            Some(scenario) => remedy::confirm(explanation, check, scenario, self.seed),
+            None => explanation,
         }
+    }
+
+    /// The former name of [`Outcome::explain`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn verdict(&self, check: &CheckResult) -> Explanation {
+        self.explain(check)
+    }
+
+    /// The former name of [`Outcome::explain_with_command`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn verdict_with_command(&self, check: &CheckResult, again: Option<&str>) -> Explanation {
+        self.explain_with_command(check, again)
     }
 
     /// Returns the result of the run as a sentence that starts with `PASSED`, `FAILED` or `NO VERDICT`.

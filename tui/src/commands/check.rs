@@ -38,15 +38,15 @@ impl CheckTrace {
             ));
         }
         let (trace, divergence) = if is_session_file(&self.trace) {
-            let (_, replay, extent) = replay::run(&self.trace)?;
-            (replay.trace, replay.difference.map(|step| (step, extent)))
+            let (session, replay) = replay::run(&self.trace)?;
+            (replay.trace, replay.difference.map(|step| (step, session.recorded_events())))
         } else {
             (source::read_trace(&self.trace)?, None)
         };
         let scenario = source::scenario_of(&trace)?;
         let (mut verdict, checks, account) = Verdict::of_trace(&scenario, &trace);
-        if let Some((step, extent)) = divergence {
-            verdict.add_divergence_of_checked(step, (extent.replayed_events, extent.recorded_events), extent.is_complete());
+        if let Some((step, recorded)) = divergence {
+            verdict.add_divergence(step, recorded);
         }
         if self.json {
             let judgement = json::TraceJudgement { scenario: &scenario, checks: &checks, verdict: &verdict, account: &account };

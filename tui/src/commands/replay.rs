@@ -26,13 +26,13 @@ pub(crate) struct ReplaySession {
 impl ReplaySession {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         CommandPaths::reading([&self.session]).writing("--trace", &self.trace, OutputKind::Recording)?;
-        let (session, replay::Replay { trace, difference }, extent) = run(&self.session)?;
+        let (session, replay::Replay { trace, difference }) = run(&self.session)?;
         if let Some(file) = &self.trace {
             trace.write(file).map_err(|error| Problem::new(error.to_string()))?;
         }
         let (mut verdict, ..) = Verdict::of_trace(&source::scenario_of(&trace)?, &trace);
         if let Some(step) = difference {
-            verdict.add_divergence(step, extent.replayed_events, extent.recorded_events);
+            verdict.add_divergence(step, session.recorded_events());
         }
         let end = trace.events.last().map(|event| event.at).unwrap_or_default();
         let verdict =
@@ -52,7 +52,7 @@ impl ReplaySession {
 }
 
 /// Reads and replays a session file.
-pub(crate) fn run(path: &Path) -> Result<(SessionFile, replay::Replay, replay::ReplayExtent), Problem> {
+pub(crate) fn run(path: &Path) -> Result<(SessionFile, replay::Replay), Problem> {
     let failed = |error| {
         let message = format!("{}: {error}", path.display());
         match error {
@@ -61,8 +61,8 @@ pub(crate) fn run(path: &Path) -> Result<(SessionFile, replay::Replay, replay::R
         }
     };
     let session = SessionFile::read(path).map_err(failed)?;
-    let (replay, extent) = session.replay_with_extent().map_err(failed)?;
-    Ok((session, replay, extent))
+    let replay = session.replay().map_err(failed)?;
+    Ok((session, replay))
 }
 
 /// Returns a message that tells the user where the session was saved.

@@ -241,7 +241,7 @@ pub(crate) fn record_scenario(scenario: Scenario, seed: u64) -> RecordedRun {
 /// Reads a trace file, or replays a session file to obtain its trace.
 pub(crate) fn read_trace(path: &Path) -> Result<Trace, Problem> {
     if is_session_file(path) {
-        let (_, replay, _) = replay::run(path)?;
+        let (_, replay) = replay::run(path)?;
         if let Some(step) = replay.difference {
             output::note(&format!(
                 "{}: from step {} onward, the replay differs from the recorded session, because this version handles the same \

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tribunal::check::loss::{Suggestion, Verdict};
+use tribunal::check::loss::{Explanation, Suggestion};
 use tribunal::check::{CheckResult, Checks, Status};
 use tribunal::event::Event;
 use tribunal::guide::Guide;
@@ -81,7 +81,7 @@ fn remedies(scenario: &Scenario, trace: &Trace, checks: &[CheckResult]) -> Remed
     if violated().next().is_none() {
         return Remedies::default();
     }
-    let mut derived = violated().map(|check| (check.step, Verdict::of(&trace.events, check, None).suggestions().to_vec()));
+    let mut derived = violated().map(|check| (check.step, Explanation::of(&trace.events, check, None).suggestions().to_vec()));
     let (at, mut derived) = derived.find(|(_, suggestions)| !suggestions.is_empty()).unwrap_or_default();
     let mut all: Vec<Suggestion> = Vec::new();
     // An alternative that expects the same result as the scenario, or allows further violations, does not fix anything.

@@ -164,3 +164,19 @@ fn without_expectations_run_keeps_status_0_and_puts_the_problem_first() {
         assert_eq!((run(&[]).status.code(), run(&["--strict"]).status.code()), (Some(0), Some(1)));
     }
 }
+
+/// The session was recorded with `tribunal test` of the release 503e6174. Its application writes three records and reads them in a
+/// group. Coordinators have changed since that release, so the replay diverges when the group forms.
+#[test]
+fn a_session_whose_replay_diverges_does_not_pass() {
+    let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data");
+    for command in ["check", "replay"] {
+        let output = tribunal(&data, &[command, "group-503e6174.session"]);
+        let text = stdout(&output);
+        assert_eq!(output.status.code(), Some(1), "{text}");
+        assert!(text.contains("FAILED: the replay differs from the session at step 750, so only 750 of its 1660 events"), "{text}");
+    }
+    // The replay continues after the divergence, so that `watch` can show how this version handles the same requests.
+    let session = tribunal::live::replay::SessionFile::read(&data.join("group-503e6174.session")).expect("the session opens");
+    assert!(session.replay().expect("the session is not corrupt").trace.events.len() > 1_500);
+}

@@ -4,7 +4,7 @@
 //! verdict then shows when the record became unrecoverable and how each replica lost it. The verdict ends with the cause and the
 //! settings that prevent the loss.
 //!
-//! Invariant: a verdict has at most [`Verdict::LINES_MAX`] lines.
+//! Invariant: a verdict has at most [`Explanation::LINES_MAX`] lines.
 
 mod advice;
 mod metadata;
@@ -27,9 +27,13 @@ use story::{Copies, LeaderNow, LossStory};
 use tribunal_model::event::{Event, Fact, RunFacts, WorldFact};
 use tribunal_model::ids::{ProcessId, Step};
 
-/// The explanation of a violated check. [`fmt::Display`] prints its [lines](Verdict::lines).
+/// The former name of [`Explanation`].
+#[doc(hidden)]
+pub use Explanation as Verdict;
+
+/// The explanation of a violated check. [`fmt::Display`] prints its [lines](Explanation::lines).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Verdict {
+pub struct Explanation {
     /// The lines of the verdict: the headline, the evidence, the cause, the fix and the suggested commands.
     lines: Vec<String>,
     /// The number of lines that precede the explanation of the cause.
@@ -98,7 +102,7 @@ impl Fix {
     }
 }
 
-impl Verdict {
+impl Explanation {
     /// The maximum number of lines in a verdict.
     pub const LINES_MAX: usize = 12;
 
@@ -201,7 +205,7 @@ impl Verdict {
     }
 }
 
-impl fmt::Display for Verdict {
+impl fmt::Display for Explanation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.lines.iter().try_for_each(|line| writeln!(f, "{line}"))
     }
@@ -246,7 +250,7 @@ impl<'a> VerdictWriter<'a> {
         format!("{} {}{when}: {problem}", result.name, result.status.label())
     }
 
-    fn violation(&self, result: &CheckResult) -> Verdict {
+    fn violation(&self, result: &CheckResult) -> Explanation {
         let mut lines = vec![self.headline(result, &result.detail)];
         // Show only a key event, because a missed deadline is detected at whichever unrelated event comes next.
         if let Some(event) = result.step.and_then(|step| self.event(step)).filter(|event| event.is_beat()) {
@@ -255,10 +259,10 @@ impl<'a> VerdictWriter<'a> {
         }
         // A custom check has no description.
         lines.extend(claim(result.name).map(|claim| line("Expected", claim.sentence)));
-        Verdict { lines, ..Verdict::default() }
+        Explanation { lines, ..Explanation::default() }
     }
 
-    fn record_loss(&self, story: &LossStory<'_>, result: &CheckResult) -> Verdict {
+    fn record_loss(&self, story: &LossStory<'_>, result: &CheckResult) -> Explanation {
         let Place { partition, offset } = story.place;
         let place = format!("{}, offset {offset}", self.names.partition(partition));
         let mut lines = vec![self.headline(result, &format!("an acknowledged record was lost ({place}, {})", story.record))];
@@ -290,18 +294,18 @@ impl<'a> VerdictWriter<'a> {
         steps.dedup();
         let history = FollowedRecord { partition, offset, digest: story.digest, steps };
         let suggestions = remedy::suggestions(story, &self.names);
-        Verdict {
+        Explanation {
             lines,
             cause: Some(remedy::cause(story, &self.names)),
             fix: suggestions.is_empty().then(|| Fix::without_settings(remedy::without_settings(story))),
             producer: Some(producer.into_owned()),
             lost_record: Some(LostRecord { description: format!("{place}, {}", story.identity), history }),
             suggestions,
-            ..Verdict::default()
+            ..Explanation::default()
         }
     }
 
-    fn metadata_loss(&self, story: &MetadataStory, result: &CheckResult) -> Verdict {
+    fn metadata_loss(&self, story: &MetadataStory, result: &CheckResult) -> Explanation {
         let (offset, epoch) = (story.place.offset, story.epoch.0);
         let mut lines =
             vec![self.headline(result, &format!("a committed metadata record was lost (offset {offset}, epoch {epoch})"))];
@@ -327,11 +331,11 @@ impl<'a> VerdictWriter<'a> {
             ),
             metadata::MissingRule::None => {
                 let text = "No setting prevents this loss. A majority of the voters should have kept the record.".to_owned();
-                return Verdict { lines, fix: Some(Fix::without_settings(text)), ..Verdict::default() };
+                return Explanation { lines, fix: Some(Fix::without_settings(text)), ..Explanation::default() };
             }
         };
         let suggestions = vec![Suggestion::new(vec![setting.to_owned()], reason)];
-        Verdict { lines, cause: Some(cause.to_owned()), suggestions, ..Verdict::default() }
+        Explanation { lines, cause: Some(cause.to_owned()), suggestions, ..Explanation::default() }
     }
 
     fn replicas_text(&self, copies: &Copies) -> String {

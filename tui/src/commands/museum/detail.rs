@@ -127,7 +127,7 @@ fn print_loss(exhibit: &Exhibit) -> Result<(), Problem> {
     let Some(check) = shown.violated().into_iter().find(|check| named.iter().any(|name| name == check.name)) else { return Ok(()) };
     output::line("\nThe original failure")?;
     let again = format!("tribunal run {} --seed {:#x}", exhibit.name, shown.outcome.seed);
-    for line in shown.outcome.verdict_with_command(check, Some(&again)).lines() {
+    for line in shown.outcome.explain_with_command(check, Some(&again)).lines() {
         output::line(&format!("  {line}"))?;
     }
     Ok(())

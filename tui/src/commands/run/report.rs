@@ -1,6 +1,6 @@
 //! The text that `tribunal run` prints: what happened, the cause, the fix and the result.
 
-use tribunal::check::loss::Verdict;
+use tribunal::check::loss::Explanation;
 use tribunal::check::{CheckResult, Status, claim};
 use tribunal::event::{Acks, counted};
 use tribunal::ids::Step;
@@ -51,17 +51,17 @@ impl Report<'_> {
         let is_loss = |check: &&CheckResult| lost > 0 && check.place.is_some() && check.step.is_some();
         let loss = LOSS_CHECKS.iter().filter_map(|name| self.outcome.check(name)).find(is_loss);
         let explained = loss.or(violated.first().copied());
-        let verdict = explained.map(|check| self.outcome.verdict_with_command(check, Some(&self.command)));
-        let record = verdict.as_ref().and_then(Verdict::lost_record);
+        let explanation = explained.map(|check| self.outcome.explain_with_command(check, Some(&self.command)));
+        let record = explanation.as_ref().and_then(Explanation::lost_record);
 
         let names = trace.names();
         self.print_timeline(&match record {
             Some(record) => timeline::of_record(&trace.events, &names, &record.history),
             None => timeline::of_run(&trace.events, &names, &self.violation_steps()),
         })?;
-        if let Some((check, verdict)) = explained.zip(verdict.as_ref()) {
+        if let Some((check, explanation)) = explained.zip(explanation.as_ref()) {
             output::line("")?;
-            self.print_problem(check, verdict, lost)?;
+            self.print_problem(check, explanation, lost)?;
         }
         self.print_clients(trace, record.is_some())?;
         if lists_checks {
@@ -146,10 +146,10 @@ impl Report<'_> {
     }
 
     /// Prints the most important problem of the run, with its cause and its fix.
-    fn print_problem(&self, check: &CheckResult, verdict: &Verdict, lost: u64) -> Result<(), Problem> {
+    fn print_problem(&self, check: &CheckResult, explanation: &Explanation, lost: u64) -> Result<(), Problem> {
         const INDENT: &str = "         ";
         let printer = &self.printer;
-        match verdict.lost_record() {
+        match explanation.lost_record() {
             Some(record) => {
                 let (records, first) = (counted(lost.max(1), "acknowledged record"), if lost > 1 { "including " } else { "" });
                 printer.row(Color::Bad, "Data loss: ", &format!("{records} ({first}{})", record.description))?;
@@ -160,14 +160,14 @@ impl Report<'_> {
                 printer.row(Color::Plain, "  Check  ", &format!("{}{step}", check.name))?;
             }
         }
-        if let Some(cause) = verdict.cause() {
+        if let Some(cause) = explanation.cause() {
             printer.row(Color::Plain, "  Cause  ", cause)?;
         }
         // The fix that the scenario suggests applies only if the command line overrides no settings.
         let advice = Some(&self.scenario.fixed_by).filter(|advice| !advice.is_empty() && self.scenario.settings.is_empty());
-        match (verdict.fix(), advice) {
+        match (explanation.fix(), advice) {
             (Some(fix), _) if fix.is_confirmed => {
-                let effect = match verdict.producer() {
+                let effect = match explanation.producer() {
                     Some(_) if self.scenario.producers.len() == 1 => "This run then loses nothing:".to_owned(),
                     Some(producer) => format!("With this fix, {producer} loses no records in this run:"),
                     None => "With this fix, the check passes in this run:".to_owned(),
@@ -178,7 +178,7 @@ impl Report<'_> {
             (Some(fix), None) => printer.row(Color::Plain, "  Fix    ", &fix.text)?,
             (None, None) => {}
         }
-        verdict.fix_command().map_or(Ok(()), |command| Printer::command(INDENT, &command))
+        explanation.fix_command().map_or(Ok(()), |command| Printer::command(INDENT, &command))
     }
 
     /// Prints the client summary. If `is_loss_explained` is set, the summary omits the data loss that the report has already
@@ -268,7 +268,7 @@ impl Report<'_> {
                 |earlier: &&&CheckResult| earlier.place.is_some() && (earlier.place, earlier.step) == (check.place, check.step);
             match explained.iter().find(is_same) {
                 Some(earlier) => output::line(&format!("{} was violated by the same record as {}", check.name, earlier.name))?,
-                None => output::line(&self.outcome.verdict_with_command(check, Some(&self.command)).to_string())?,
+                None => output::line(&self.outcome.explain_with_command(check, Some(&self.command)).to_string())?,
             }
             explained.push(check);
         }
