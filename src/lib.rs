@@ -6,15 +6,15 @@
 //!
 //! # Getting started
 //!
-//! A [`Scenario`] describes a cluster, its clients and the faults to inject. [`run`] simulates the scenario with one seed and returns
-//! an [`Outcome`], which contains the run's events, the result of every check and the [`Verdict`].
+//! A [`Scenario`] describes a cluster, its clients and the faults to inject. [`run`] simulates the scenario with one seed and
+//! returns an [`Outcome`], which contains the run's events, the result of every check and the [`Verdict`].
 //!
 //! ```
 //! use tribunal::{ClientFact, Duration, Fact, Scenario, Status};
 //!
 //! // A producer writes to three replicas with acks=all. After two seconds, the leader loses power.
 //! let scenario = Scenario::builder("orders")
-//!     .duration(Duration::from_secs(5))
+//!     .duration(Duration::from_secs(15))
 //!     .topic("orders", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))
 //!     .producer("p1", "orders", |producer| producer.config("acks", "all").records_per_second(100))
 //!     .fault(|fault| fault.at(Duration::from_secs(2)).power_off("leader(orders-0)").restart_after(Duration::from_secs(1)))
@@ -138,8 +138,8 @@
 //!
 //! # Reading the source
 //!
-//! The library consists of four crates, and `tribunal` re-exports the other three. Cargo enforces the dependencies between the crates,
-//! and `tests/runs/house.rs` enforces the layering of the modules within each crate.
+//! The library consists of four crates, and `tribunal` re-exports the other three. Cargo enforces the dependencies between the
+//! crates, and `tests/runs/house.rs` enforces the layering of the modules within each crate.
 //!
 //! | crate | modules | contents |
 //! |---|---|---|

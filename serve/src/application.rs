@@ -42,8 +42,8 @@ impl Seen {
 
     /// Returns the verdict on what the applications have done so far.
     ///
-    /// `scenario` defines the cluster, and `injected` holds the text of each fault that was added to the session later. `address` is
-    /// the name under which applications receive the brokers' addresses.
+    /// `scenario` defines the cluster, and `injected` holds the text of each fault that was added to the session later. `address`
+    /// is the name under which applications receive the brokers' addresses.
     #[must_use]
     pub fn verdict(
         &self,
@@ -52,9 +52,13 @@ impl Seen {
         address: &str,
         requirements: &Requirements,
     ) -> Verdict {
-        // The session's own scenario resolves the names of applications in faults, but messages quote the faults as they were written.
+        // The session's own scenario resolves the names of applications in faults, but messages quote the faults as they were
+        // written.
         let (mut faults, written) = (live.fault_specs(), scenario.into_iter().flat_map(|scenario| &scenario.faults));
-        for (fault, text) in faults.iter_mut().zip(written.map(|fault| &fault.text).chain(injected)) {
+        let texts: Vec<&String> = written.map(|fault| &fault.text).chain(injected).collect();
+        // Any further faults are copies of the other cluster's faults on the link between two clusters.
+        faults.truncate(texts.len());
+        for (fault, text) in faults.iter_mut().zip(texts) {
             fault.text.clone_from(text);
         }
         let evidence = ApplicationEvidence {

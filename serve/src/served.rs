@@ -168,6 +168,7 @@ impl ServedCluster {
 
     fn verdict(&mut self, requirements: &Requirements) -> Verdict {
         self.live.wait(SETTLING);
+        self.seen.borrow_mut().applications.discard_late_faults();
         let faults = (self.scenario.as_ref(), self.injected.as_slice());
         let mut verdict = self.seen.borrow().verdict(&self.live, faults, "`Served::bootstrap`", requirements);
         // A test that ignores the error from `inject` has not tested that fault.

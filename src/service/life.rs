@@ -180,8 +180,8 @@ impl Life {
 }
 
 impl Runnable {
-    /// Runs the service until no task can make progress. If the service finishes or panics, returns how it ended. Before each batch of
-    /// `spawn_blocking` closures, `before_closures` is called with the size of the batch.
+    /// Runs the service until no task can make progress. If the service finishes or panics, returns how it ended. Before each batch
+    /// of `spawn_blocking` closures, `before_closures` is called with the size of the batch.
     pub(super) fn run(&mut self, before_closures: impl Fn(usize)) -> Option<ProgramEnd> {
         let mut end = None;
         let (runtime, idle) = (Arc::clone(&self.runtime), Arc::clone(&self.idle));

@@ -1,7 +1,7 @@
 //! Detects panics in the tasks that a service spawns.
 //!
-//! Tokio catches the panic of a spawned task and stores it in the task's `JoinHandle`, which most services drop. Only a panic hook can
-//! see such a panic.
+//! Tokio catches the panic of a spawned task and stores it in the task's `JoinHandle`, which most services drop. Only a panic hook
+//! can see such a panic.
 
 use std::cell::RefCell;
 use std::panic::{PanicHookInfo, catch_unwind, panic_any, set_hook, take_hook};

@@ -116,7 +116,7 @@ impl Subject<'_> {
             command: None,
         };
         if kind.is_none_or(FailureKind::can_be_rerun) {
-            let small = (shrinks && !kind.is_some_and(FailureKind::is_mistake_in_test))
+            let small = (shrinks && !kind.is_some_and(FailureKind::is_error_in_test))
                 .then(|| self.small(scenario, failure, kind))
                 .flatten();
             details.is_small = small.is_some();

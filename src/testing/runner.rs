@@ -16,8 +16,13 @@ use proptest::test_runner::{Config, RngSeed};
 ///     prop_assert!(cluster.producers.is_empty());
 /// });
 /// ```
+///
+/// # Panics
+///
+/// Panics if `cases` is 0, because the test would pass without running anything.
 #[must_use]
 pub fn config(cases: u32) -> Config {
+    assert!(cases > 0, "a property test needs at least one case");
     let default = Config::default();
     // By default, proptest picks a new seed for each run, which would make tests flaky.
     let rng_seed = if default.rng_seed == RngSeed::Random { RngSeed::Fixed(0) } else { default.rng_seed };

@@ -112,6 +112,8 @@ pub struct Batch {
     pub unexercised: BTreeMap<(&'static str, FailureKind, String), u64>,
     /// The entries of [`Verdict::not_tested`](crate::Verdict::not_tested), each with its number of runs.
     pub not_tested: BTreeMap<String, u64>,
+    /// The seed and the first entry of [`Verdict::doubts`](crate::Verdict::doubts) for each run that has any, sorted by seed.
+    pub doubts: Vec<(u64, String)>,
     /// The runs that lost an acknowledged record but still passed, sorted by seed. A loss is not a failure if the configuration
     /// does not guarantee durability or if the scenario expects the loss.
     pub losses: Vec<Loss>,
@@ -170,6 +172,7 @@ impl Batch {
             failure_kinds: BTreeMap::new(),
             unexercised: untested.iter().map(|it| ((it.check, it.kind.clone(), it.detail.clone()), 1)).collect(),
             not_tested: verdict.not_tested.iter().map(|text| (text.clone(), 1)).collect(),
+            doubts: verdict.doubts.first().map(|doubt| (seed, doubt.clone())).into_iter().collect(),
             losses,
             refusing: is_refusing.then_some(seed).into_iter().collect(),
             repeats: (stored + read > 0).then_some(Repeats { seed, stored, read }).into_iter().collect(),
@@ -213,6 +216,7 @@ impl Batch {
             failure_kinds,
             unexercised,
             not_tested,
+            doubts,
             losses,
             refusing,
             repeats,
@@ -234,6 +238,7 @@ impl Batch {
         }
         other.unexercised.iter().for_each(|(part, runs)| *unexercised.entry(part.clone()).or_default() += runs);
         other.not_tested.iter().for_each(|(part, runs)| *not_tested.entry(part.clone()).or_default() += runs);
+        doubts.extend(other.doubts.iter().cloned());
         losses.extend(other.losses.iter().cloned());
         refusing.extend(&other.refusing);
         repeats.extend(&other.repeats);
@@ -252,6 +257,7 @@ impl Batch {
     pub fn sort(&mut self) {
         self.failures.sort_by_key(|failure| failure.seed);
         self.losses.sort_by_key(|loss| loss.seed);
+        self.doubts.sort_unstable();
         self.refusing.sort_unstable();
         self.repeats.sort_by_key(|repeats| repeats.seed);
         self.waits.sort_by_key(|wait| wait.seed);

@@ -174,8 +174,8 @@ pub fn doom_with_jobs(
     Some(Doom { futures, moments, decided })
 }
 
-/// Returns a copy of the scenario that leaves enough time for a delayed repetition of the failure at `failed_at`. The workload and the
-/// faults are unchanged, so the added time is quiet.
+/// Returns a copy of the scenario that leaves enough time for a delayed repetition of the failure at `failed_at`. The workload and
+/// the faults are unchanged, so the added time is quiet.
 fn prolonged(scenario: &Scenario, failed_at: Instant) -> Scenario {
     // The checks of progress wait for another `heal-time` whenever a coordinator moves. A failure that occurs sooner than
     // `heal-time` does not involve those checks, and gets a margin in proportion to its time.

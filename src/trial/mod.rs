@@ -64,7 +64,7 @@ pub struct Outcome {
     pub scenario: Option<Box<Scenario>>,
     /// Whether the run passed and why, and what it did not test.
     pub verdict: Verdict,
-    /// Whether the run passed, or `None` if there is no verdict. See [`Verdict::met`].
+    /// Whether the run met its expectation, or `None` if no expectation applies. See [`Verdict::met`].
     pub met: Option<bool>,
     /// The coverage points that the run reached. Coverage is collected only for runs that are part of a [`batch`].
     pub marks: Vec<&'static Mark>,

@@ -8,11 +8,11 @@ use crate::ids::Step;
 /// The maximum length of each part of a file name.
 const PART_MAX: usize = 100;
 
-/// Returns the path of a file that belongs to the calling test, or `None` if its directory cannot be created. The directory is inside
-/// cargo's target directory, so `cargo clean` removes the files.
+/// Returns the path of a file that belongs to the calling test, or `None` if its directory cannot be created. The directory is
+/// inside cargo's target directory, so `cargo clean` removes the files.
 ///
-/// The name consists of the caller's source file, the test and `name`. Different tests therefore never share a file, and running the
-/// same test again overwrites its files.
+/// The name consists of the caller's source file, the test and `name`. Different tests therefore never share a file, and running
+/// the same test again overwrites its files.
 pub(crate) fn file(caller: &Location<'_>, name: &str, extension: &str) -> Option<PathBuf> {
     let program = std::env::current_exe().unwrap_or_default();
     let target = program.ancestors().find(|folder| folder.join("CACHEDIR.TAG").exists());

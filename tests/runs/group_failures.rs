@@ -1,8 +1,8 @@
 //! Tests the explanation of a consumer group's failure.
 
+use tribunal::check::group_failure::GroupFailure;
 use tribunal::event::{ApiKey, Event, Fact, GroupFact, NetworkFact, WorldFact};
 use tribunal::trace::cause::why;
-use tribunal::trace::groups::GroupFailure;
 use tribunal::{Outcome, ProcessId, Scenario, Step, run};
 
 /// A shrunk scenario that ends about a second after its violation. The group is converted to the classic protocol while its

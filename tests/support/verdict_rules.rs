@@ -47,8 +47,8 @@ const ALL: &[Clients] = &[Clients::Simulated, Clients::Service, Clients::Externa
 const STEADY: Rule = Rule { name: "", failure: None, workload: Workload::Steady, expect: "", tables: "", clients: ALL };
 const NEVER_FIRES: &str = "[[faults]]\nafter = \"1000 records in orders\"\ncrash = \"b1\"";
 
-/// Both replicas of `stock` shut down, and the operator lowers `min.insync.replicas` in the meantime. The controller then forgets the
-/// eligible leader replicas, so it elects no leader when the brokers return.
+/// Both replicas of `stock` shut down, and the operator lowers `min.insync.replicas` in the meantime. The controller then forgets
+/// the eligible leader replicas, so it elects no leader when the brokers return.
 const LEADERLESS: &str = r#"
 [[topics]]
 name = "stock"
@@ -88,9 +88,9 @@ pub const RULES: &[Rule] = &[
     Rule {
         name: "fault-names-no-group",
         failure: Some("unknown-group"),
-        // The parser rejects a group that no simulated consumer declares, so this group has a consumer that starts too late.
+        // The parser rejects a group that no simulated consumer declares, so this group has a consumer that never joins or commits.
         tables: "[[faults]]\nafter = \"4 records in orders\"\npause = \"coordinator(audit)\"\nresume-after = \"10ms\"\n\
-            [[consumers]]\nid = \"auditor\"\ngroup = \"audit\"\ntopics = [\"orders\"]\nstart = \"13.99999s\"",
+            [[consumers]]\nid = \"auditor\"\ngroup = \"audit\"\nassign = [\"orders-0\"]\nconfig = { \"enable.auto.commit\" = false }",
         ..STEADY
     },
     Rule { name: "wrong-count", failure: Some("wrong-count"), expect: "counts = { acked = \"= 5\" }", ..STEADY },

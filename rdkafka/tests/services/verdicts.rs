@@ -1,5 +1,7 @@
 //! Runs the table of verdict rules through services and `tribunal::testing`, and tests the rules that only services have.
 
+#![allow(clippy::indexing_slicing, reason = "a test may panic")]
+
 use std::time::Duration as Wait;
 
 use rdkafka::config::ClientConfig;

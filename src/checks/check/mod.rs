@@ -35,6 +35,7 @@ mod custom;
 mod durability;
 mod finding;
 mod group;
+pub mod group_failure;
 mod kafka_fault;
 mod list;
 pub mod loss;

@@ -8,7 +8,6 @@
 //! * [`view`] reconstructs the state of the cluster at one step, and [`course`] provides that state for any step.
 //! * [`cause`] finds an event's causes, [`find`] finds the next event of a given kind, and [`diff`] finds the first difference
 //!   between two runs.
-//! * [`groups`] explains the failure of a consumer group through the group's own events.
 //! * [`metrics`] computes Kafka's metrics over the whole run, and [`dashboard`] computes them at one step.
 //! * [`stream`] writes a trace while the run is still in progress.
 //! * [`fold`] decides which events are shown and which are collapsed into summary lines.
@@ -22,7 +21,7 @@ pub mod diff;
 pub mod file;
 pub mod find;
 pub mod fold;
-pub mod groups;
+pub(crate) mod groups;
 pub mod metrics;
 pub mod narration;
 pub mod recorder;

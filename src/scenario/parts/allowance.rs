@@ -2,7 +2,7 @@
 
 /// A kind of problem that does not fail a run if the run allows it.
 ///
-/// The same names are used by `allow` in a scenario's `[expect]` table, by `tribunal test --allow` and by `ServiceTrial::allow`.
+/// The `allow` key in a scenario's `[expect]` table, `tribunal test --allow` and `ServiceTrial::allow` all use these names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Allowance {

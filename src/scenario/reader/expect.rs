@@ -1,5 +1,5 @@
-//! Parses the expected results. `[expect]` applies to the unmodified scenario, and each `[[rules]]` entry defines an alternative with
-//! different settings.
+//! Parses the expected results. `[expect]` applies to the unmodified scenario, and each `[[rules]]` entry defines an alternative
+//! with different settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 

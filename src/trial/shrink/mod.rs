@@ -44,8 +44,8 @@ pub enum Goal {
     Violated(String),
     /// Records are stored or consumed more than once.
     Twice,
-    /// A client makes no progress for at least this long. If the faults cause the wait in the original run, the client must not wait
-    /// when the faults are removed from the shrunk scenario. Otherwise, the shrunk scenario has no faults.
+    /// A client makes no progress for at least this long. If the faults cause the wait in the original run, the client must not
+    /// wait when the faults are removed from the shrunk scenario. Otherwise, the shrunk scenario has no faults.
     Waited(Duration),
     /// An acknowledged record is lost, whether or not the loss violates a check. If the original run loses no such record, the goal
     /// is its loss of a record that was sent with `acks=0`, or else a record that a consumer skipped.
@@ -207,9 +207,12 @@ pub fn shrink_with_jobs(
 fn allow_remaining_problems(draft: &mut Draft) {
     let Some(scenario) = draft.read() else { return };
     let verdict = Trial::of(&scenario).keep_trace(false).run(scenario.seed).verdict;
-    let allowed: std::collections::BTreeSet<_> = verdict.failures.iter().filter_map(|failure| failure.allowance()).collect();
-    if let Some(Value::Table(expected)) = draft.0.get_mut("expect").filter(|_| !allowed.is_empty()) {
-        expected.insert("allow".to_owned(), allowed.into_iter().map(|problem| problem.name()).collect::<Vec<_>>().into());
+    let allowed: std::collections::BTreeSet<_> =
+        verdict.failures.iter().filter_map(super::verdict::FailureReason::allowance).collect();
+    if !allowed.is_empty()
+        && let Value::Table(expected) = draft.0.entry("expect").or_insert_with(|| toml::Table::new().into())
+    {
+        expected.insert("allow".to_owned(), allowed.into_iter().map(crate::scenario::Allowance::name).collect::<Vec<_>>().into());
     }
 }
 

@@ -4,7 +4,7 @@
 //! must be stored exactly once and in order, and must be consumed. Every transaction must complete.
 
 use super::reason::{RECORDS, TOPICS};
-use super::{Allowance, FailureKind, FailureReason, Requirements, Verdict, faults};
+use super::{Allowance, FailureKind, FailureReason, Requirements, Verdict, doubts, faults};
 use crate::check::account::applications::{Applications, Findings};
 use crate::check::{Account, Counts};
 use crate::event::{FaultIndex, counted};
@@ -62,6 +62,8 @@ impl Verdict {
         }
         verdict.add_requirements(requirements, (applications, names, &findings), &allowed);
         verdict.allow(&allowed);
+        verdict.add_doubts(doubts::of_applications(scenario, &findings, &account), &allowed, requirements.is_specific());
+        verdict.add_late_faults(evidence.faults, &account);
         verdict.confirm(&findings, &account);
         verdict
     }
@@ -82,17 +84,20 @@ impl Verdict {
     ) {
         let of_scenario = &scenario.expectation().unwrap_or(&scenario.expect).allow;
         let allowed: Vec<Allowance> = of_scenario.iter().chain(&requirements.allowed).copied().collect();
-        // A mistake in the test explains the other failures, so it stays first. The records come next, and then the checks.
-        let is_mistake = |failure: &FailureReason| failure.kind.is_mistake_in_test() && !failure.depends_on_seed;
-        let (mistakes, others) = std::mem::take(&mut self.failures).into_iter().partition::<Vec<_>, _>(is_mistake);
-        self.failures = mistakes;
+        // An error in the test explains the other failures, so it stays first. The records come next, and then the checks.
+        let is_setup_error = |failure: &FailureReason| failure.kind.is_error_in_test() && !failure.depends_on_seed;
+        let (setup_errors, others) = std::mem::take(&mut self.failures).into_iter().partition::<Vec<_>, _>(is_setup_error);
+        self.failures = setup_errors;
         self.add_findings(findings);
         self.add_requirements(requirements, (applications, names, findings), &allowed);
         self.failures.extend(others);
         self.allow(&allowed);
         self.failures.iter_mut().for_each(|failure| failure.is_binding = true);
         self.is_unexpected = false;
-        self.confirm(findings, &applications.summary());
+        let account = applications.summary();
+        let empty = scenario.topics.iter().filter(|topic| !account.topics_with_records.contains(&topic.name));
+        self.not_tested.extend(empty.map(|topic| format!("topic {}, which has no record", topic.name)));
+        self.confirm(findings, &account);
     }
 
     fn add_findings(&mut self, findings: &Findings) {

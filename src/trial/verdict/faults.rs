@@ -1,7 +1,8 @@
 //! Finds the scripted faults that tested nothing.
 
 use super::reason::FAULTS;
-use super::{FailureKind, FailureReason};
+use super::{FailureKind, FailureReason, Verdict};
+use crate::check::Account;
 use crate::check::account::Activity;
 use crate::config::nearest;
 use crate::event::FaultIndex;
@@ -11,6 +12,19 @@ use crate::scenario::{FaultAction, FaultSpec, Role, Target};
 /// Pairs the scripted faults with their indexes.
 pub(super) fn indexed(faults: &[FaultSpec]) -> impl Iterator<Item = (FaultIndex, &FaultSpec)> {
     (0..).map(FaultIndex).zip(faults)
+}
+
+impl Verdict {
+    /// Notes if every scripted fault fired after the last record. Such a run tests durability, but not the clients' error handling.
+    pub(super) fn add_late_faults(&mut self, faults: &[FaultSpec], account: &Account) {
+        let activity = &account.activity;
+        if !faults.is_empty()
+            && !activity.active.is_empty()
+            && indexed(faults).all(|(index, _)| activity.after_records.contains(&index))
+        {
+            self.not_tested.push("writing and reading under faults, because every fault fired after the last record".to_owned());
+        }
+    }
 }
 
 /// Returns a failure for a fault that tested nothing. The clause `why` has the fault as its subject.

@@ -12,9 +12,11 @@
 //! | `faults` | faults that tested nothing |
 //! | `records` | skipped records and partitions without a leader |
 //! | `applications` | the records of external applications and services, and the [`Requirements`] of their tests |
+//! | `doubts` | signs that a run tested less than its author intended |
 //! | `others` | searches, replayed sessions and Jepsen histories |
 
 mod applications;
+mod doubts;
 mod faults;
 mod others;
 mod outcome;
@@ -91,10 +93,13 @@ pub struct Verdict {
     pub failures: Vec<FailureReason>,
     /// The problems that occurred but that the test allows.
     pub allowed: Vec<FailureReason>,
-    /// Facts that do not fail the run but may be mistakes, such as a setting that has no effect.
+    /// Facts that do not fail the run but may be errors, such as a setting that has no effect.
     pub warnings: Vec<String>,
     /// The parts of the test that the run did not exercise or that cannot be evaluated.
     pub not_tested: Vec<String>,
+    /// The signs that the run tested less than intended, such as a consumer that stopped early. If a run has doubts but no failure,
+    /// the result is `NO VERDICT`.
+    pub doubts: Vec<String>,
     /// The results of the optional [`Requirements`] of an application test.
     pub requirements: Vec<Requirement>,
     /// The number of acknowledged records that were lost, whether or not a guarantee covers them.
@@ -118,7 +123,7 @@ impl Verdict {
     pub fn status(&self) -> VerdictStatus {
         if self.failures.iter().any(|failure| failure.is_binding) {
             VerdictStatus::Failed
-        } else if self.is_unexpected || !self.failures.is_empty() {
+        } else if self.is_unexpected || !self.failures.is_empty() || !self.doubts.is_empty() {
             VerdictStatus::NoVerdict
         } else {
             VerdictStatus::Passed
@@ -130,10 +135,12 @@ impl Verdict {
         self.status() == VerdictStatus::Passed
     }
 
-    /// Returns whether the run passed, or `None` if there is no verdict. This value is `met` in JSON output.
+    /// Returns whether the run met its expectation, or `None` if no expectation applies to its result. This value is `met` in JSON
+    /// output. Unlike [`Verdict::is_passed`], it ignores the [doubts](Verdict::doubts).
     #[must_use]
     pub fn met(&self) -> Option<bool> {
-        (self.status() != VerdictStatus::NoVerdict).then(|| self.is_passed())
+        let is_met = self.failures.is_empty() && !self.is_unexpected;
+        (is_met || self.status() == VerdictStatus::Failed).then_some(is_met)
     }
 
     /// Adds a failure that only the front end can observe, such as an application that exited with an error. The failure is listed
@@ -155,6 +162,12 @@ impl Verdict {
         let clauses = match status {
             VerdictStatus::Passed => self.confirmed.join(", "),
             VerdictStatus::Failed => self.problems().join("; "),
+            VerdictStatus::NoVerdict if self.failures.is_empty() && !self.doubts.is_empty() => {
+                format!(
+                    "nothing failed, but {}",
+                    self.problems().iter().chain(&self.doubts).cloned().collect::<Vec<_>>().join("; ")
+                )
+            }
             VerdictStatus::NoVerdict => {
                 let problems = self.problems();
                 let found = if problems.is_empty() { &self.confirmed } else { &problems };

@@ -32,6 +32,14 @@ impl Verdict {
         }
         let in_every_run = batch.not_tested.iter().filter(|(_, runs)| **runs == batch.seeds);
         verdict.not_tested = in_every_run.map(|(text, _)| text.clone()).collect();
+        // A doubt about some of the runs is normal, because seeds differ.
+        verdict.doubts.extend(
+            batch
+                .doubts
+                .first()
+                .filter(|_| batch.doubts.len() as u64 == batch.seeds)
+                .map(|(seed, doubt)| format!("every run tested less than intended (with seed {seed:#x}, {doubt})")),
+        );
         let runs = counted(batch.seeds, "run");
         verdict.confirmed = vec![match batch.losses.len() {
             0 => format!("{runs} had no failure"),
@@ -48,7 +56,15 @@ impl Verdict {
             Some(FailureReason { summary: format!("the test failed in cluster {name}"), ..first.clone() })
         };
         let confirmed = vec!["the test passed in both clusters".to_owned()];
-        Self { failures: clusters.filter_map(failure).collect(), confirmed, ..Self::default() }
+        let clusters: Vec<_> = clusters.collect();
+        let doubts =
+            clusters.iter().flat_map(|(name, verdict)| verdict.doubts.iter().map(move |doubt| format!("in {name}, {doubt}")));
+        Self {
+            doubts: doubts.collect(),
+            failures: clusters.into_iter().filter_map(failure).collect(),
+            confirmed,
+            ..Self::default()
+        }
     }
 
     /// Evaluates a history. The history checker is independent of the built-in checks, so that it serves as a second opinion.
@@ -91,6 +107,7 @@ impl Verdict {
         self.failures
             .retain(|failure| if has_diverged { is_divergence(failure) } else { failure.kind != FailureKind::NothingTested });
         self.failures.iter_mut().for_each(|failure| failure.is_binding = has_diverged);
+        self.doubts.clear();
         let lost = super::lost_clause(self.lost_records);
         self.confirmed = lost.into_iter().chain([confirmed.clone()]).collect();
         self.why_not_binding = confirmed;

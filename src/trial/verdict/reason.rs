@@ -20,8 +20,8 @@ macro_rules! failure_kinds {
         /// Classifies a failure without the names and numbers that vary between runs.
         ///
         /// Two failures count as the same problem if they have the same check and the same kind.
-        /// [`Batch::kinds`](crate::Batch::kinds) groups failures by this rule, and shrinking preserves both values. The wording of a
-        /// failure affects neither grouping nor shrinking.
+        /// [`Batch::kinds`](crate::Batch::kinds) groups failures by this rule, and shrinking preserves both values. The wording of
+        /// a failure affects neither grouping nor shrinking.
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[non_exhaustive]
         pub enum FailureKind {
@@ -110,10 +110,10 @@ impl FailureKind {
         !matches!(self, Self::ServiceStuck | Self::NothingTested)
     }
 
-    /// Returns whether the failure is a mistake in the test rather than in the system under test. Shrinking such a failure would only
-    /// produce a scenario that tests even less.
+    /// Returns whether the failure is an error in the test rather than in the system under test. Shrinking such a failure would
+    /// only produce a scenario that tests even less.
     #[must_use]
-    pub fn is_mistake_in_test(&self) -> bool {
+    pub fn is_error_in_test(&self) -> bool {
         matches!(
             self,
             Self::NothingTested

@@ -53,8 +53,8 @@ impl Requirements {
         self
     }
 
-    /// Requires exactly one record in the topic `to` for each record in the topic `from`. Records are matched by key, or by value if
-    /// they have no key.
+    /// Requires exactly one record in the topic `to` for each record in the topic `from`. Records are matched by key, or by value
+    /// if they have no key.
     pub fn each(mut self, from: &str, to: &str) -> Self {
         self.each.push(Each { from: from.to_owned(), to: to.to_owned(), other_cluster: None });
         self
@@ -82,6 +82,11 @@ impl Requirements {
     pub fn allow(mut self, problem: Allowance) -> Self {
         self.allowed.push(problem);
         self
+    }
+
+    /// Returns whether the requirements say which records the test must produce.
+    pub(super) fn is_specific(&self) -> bool {
+        !(self.counts.is_empty() && self.each.is_empty() && self.last_values.is_empty())
     }
 
     pub(super) fn evaluate(
@@ -126,8 +131,10 @@ impl Each {
         let (input, to) = self.other_cluster.clone().unwrap_or_else(|| (applications.records(names, from), self.to.clone()));
         let output = applications.records(names, &self.to);
         let (compared, one) = (input.compare(&output), if may_repeat { "at least one" } else { "one" });
-        let empty = (compared.read == 0).then(|| {
-            let summary = format!("{from} has no records, so there is nothing to compare with {to}");
+        let is_same = *from == to;
+        let empty = (compared.read == 0 || is_same).then(|| {
+            let why = if is_same { "is both the input and the output" } else { "has no records" };
+            let summary = format!("{from} {why}, so there is nothing to compare with {to}");
             FailureReason::new("each", FailureKind::NothingTested, summary).about(from)
         });
         let wrong = input.first_mismatch(&output, may_repeat).map(|mismatch| {

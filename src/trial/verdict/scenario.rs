@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::reason::{RECORDS, SERVICE, TOPICS};
-use super::{Allowance, FailureKind, FailureReason, Verdict, check_names, faults, lost_clause};
+use super::{Allowance, FailureKind, FailureReason, Verdict, check_names, doubts, faults, lost_clause};
 use crate::check::{Account, CheckResult, Checks, Counts, Status, claim};
 use crate::ids::ProcessId;
 use crate::scenario::{Comparison, CountSpec, Expectation, Scenario};
@@ -62,8 +62,8 @@ impl Verdict {
 
     /// Evaluates a run of a scenario.
     ///
-    /// If the scenario has no `[expect]` table, only a violated check is a binding failure. If the scenario has no expectation for its
-    /// settings, no failure is binding.
+    /// If the scenario has no `[expect]` table, only a violated check is a binding failure. If the scenario has no expectation for
+    /// its settings, no failure is binding.
     #[must_use]
     pub fn of_run(evidence: &RunEvidence<'_>) -> Self {
         let RunEvidence { scenario, checks, account, .. } = *evidence;
@@ -88,7 +88,15 @@ impl Verdict {
         }
         verdict.add_warnings(evidence);
         // The problems that `[expect]` allows are part of the scenario's design, so they stay allowed with other settings.
-        verdict.allow(&allowances(expectation.unwrap_or(&scenario.expect)));
+        let stated = expectation.unwrap_or(&scenario.expect);
+        let allowed = allowances(stated);
+        verdict.allow(&allowed);
+        // The rules for applications cover the records of services.
+        if scenario.services.is_empty() && !matches!(evidence.services, ServiceCode::Provided([_, ..])) {
+            let is_specific = !(stated.violated.is_empty() && stated.holds.is_empty() && stated.counts.is_empty());
+            verdict.add_doubts(doubts::of_run(evidence), &allowed, is_specific);
+        }
+        verdict.add_late_faults(&scenario.faults, account);
 
         let is_stated = expectation.is_some_and(|expectation| expectation.is_stated || *expectation != Expectation::default());
         for failure in &mut verdict.failures {

@@ -387,3 +387,17 @@ fn a_look_in_the_middle_of_a_change_is_made_again_and_not_for_ever() {
     }
     assert_eq!(restless.violated(), ["converges"], "a mind that changes for ever does not converge");
 }
+
+/// A deposed controller that resumes after a pause reports its last decisions, which its successor may have reversed since.
+#[test]
+fn a_deposed_controller_does_not_fence_a_broker_again() {
+    let is_violated = |epoch_of_k1: u32| {
+        let mut cluster = Cluster::new();
+        cluster.push(k(2), RaftFact::MetadataCommitted { end: Offset(3), epoch: LeaderEpoch(7) });
+        cluster.push(k(1), RaftFact::MetadataCommitted { end: Offset(3), epoch: LeaderEpoch(epoch_of_k1) });
+        cluster.push(k(1), ControllerFact::BrokerFenced { broker: BrokerId(2), epoch: cluster.registration(2) });
+        cluster.poll();
+        cluster.violated().contains(&"fenced-not-in-isr")
+    };
+    assert_eq!([6, 8].map(is_violated), [false, true]);
+}

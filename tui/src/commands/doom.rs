@@ -3,7 +3,7 @@
 
 use std::ops::ControlFlow;
 
-use tribunal::trace::groups::GroupFailure;
+use tribunal::check::group_failure::GroupFailure;
 use tribunal::trace::line::line;
 use tribunal::trial::doom::{Doom, doom_with_jobs};
 use tribunal::{Status, Step};

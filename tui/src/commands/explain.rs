@@ -1,11 +1,11 @@
 //! `tribunal explain` prints the causal chain of a step or the history of a record. The output is computed from the trace.
 
 use clap::Args;
+use tribunal::check::group_failure::GroupFailure;
 use tribunal::check::{CheckResult, Checks};
 use tribunal::event::{ClientFact, Event, Fact, TransactionCall, TransactionFact};
 use tribunal::ids::Step;
 use tribunal::time::{Duration, Instant};
-use tribunal::trace::groups::GroupFailure;
 use tribunal::trace::life;
 use tribunal::trace::{Trace, cause, line::line};
 use tribunal::trial::explore::Plan;

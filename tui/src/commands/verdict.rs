@@ -25,6 +25,7 @@ pub(crate) fn json(verdict: &Verdict) -> Value {
         "status": verdict.status().word(),
         "failures": reasons(&verdict.failures),
         "allowed": reasons(&verdict.allowed),
+        "doubts": verdict.doubts,
         "warnings": verdict.warnings,
         "not_tested": verdict.not_tested,
     })

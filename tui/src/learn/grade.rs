@@ -451,6 +451,7 @@ pub(super) fn found<'a>(goal: &'a Goal, scenario: &Scenario, outcome: &Outcome) 
     let evasion = || {
         let is_evasion = |failure: &&FailureReason| {
             matches!(failure.allowance(), Some(Allowance::Unused | Allowance::Skipped | Allowance::Leaderless))
+                || failure.kind == FailureKind::ServiceWithoutFunction
         };
         let failure = failures.iter().find(is_evasion).filter(|_| goal.violated.is_empty())?;
         Some(FoundFault {

@@ -185,8 +185,8 @@ impl Model {
             }
             if !reader.subscribe.is_empty() {
                 other(SettingSubject::Reading, key("enable.auto.commit"), ["false", "true"]);
-                // Triple the timeout that removes the consumer from its group. Heartbeats continue while the application is busy, so
-                // a longer session timeout does not help a consumer that polls too slowly.
+                // Triple the timeout that removes the consumer from its group. Heartbeats continue while the application is busy,
+                // so a longer session timeout does not help a consumer that polls too slowly.
                 let (timeout, usual) =
                     if slow.is_some() { ("max.poll.interval.ms", "300000") } else { ("session.timeout.ms", "45000") };
                 let now = value(scenario, &key(timeout)).and_then(|now| now.parse::<u64>().ok());

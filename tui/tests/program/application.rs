@@ -72,6 +72,16 @@ fn a_lost_answer_makes_a_plain_producer_store_its_record_twice() {
 }
 
 #[test]
+fn a_record_that_no_broker_stored_leaves_the_test_without_a_verdict() {
+    // The application does not resend a record that the broker has rejected.
+    let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=INVALID_RECORD", "--allow", "idle"]);
+    assert!(
+        status == Some(0) && verdict.contains("NO VERDICT: nothing failed, but the application sent 1 record that"),
+        "{verdict}"
+    );
+}
+
+#[test]
 fn a_test_expects_a_number_of_records_and_one_result_for_each() {
     let (status, verdict) = send_until_acknowledged(&["--count", "orders=1", "--within", "30s"]);
     assert!(

@@ -152,6 +152,17 @@ fn a_fault_that_served_rejected_fails_the_verdict() {
 }
 
 #[test]
+fn a_fault_after_the_last_message_of_an_application_fails_the_verdict_of_served() {
+    let control = rules_for(Clients::External).next().expect("the first row is the control");
+    let scenario = Scenario::read(&control.scenario(Clients::External), "test.toml").expect("the scenario is valid");
+    let cluster = tribunal_serve::Served::start(Some(&scenario), 1).expect("there are free ports");
+    application::run(control, cluster.bootstrap());
+    cluster.inject("crash = \"b2\"").expect("the broker is up");
+    let verdict = cluster.verdict();
+    assert_eq!(kinds(&verdict), ["fault-not-fired"], "{verdict}");
+}
+
+#[test]
 fn without_expectations_run_keeps_status_0_and_puts_the_problem_first() {
     let rule = rules_for(Clients::Simulated).find(|rule| rule.name == "retention").expect("the table has this row");
     let stated = rule.scenario(Clients::Simulated);

@@ -1,5 +1,5 @@
-//! Tracks which faults, groups and clients took part in a run. The verdict uses this information to tell whether the run tested what
-//! its scenario describes.
+//! Tracks which faults, groups and clients took part in a run. The verdict uses this information to decide whether the run tested
+//! what its scenario describes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,6 +21,8 @@ pub struct ClientHalt {
 pub struct Activity {
     /// The faults that fired.
     pub fired: BTreeSet<FaultIndex>,
+    /// The faults after which no record was sent, acknowledged or received.
+    pub after_records: BTreeSet<FaultIndex>,
     /// The faults whose target matched no process, each with the step at which it was due.
     pub missed: BTreeMap<FaultIndex, Step>,
     /// The faults that dropped, delayed or rejected a message.
@@ -31,24 +33,40 @@ pub struct Activity {
     pub connected: BTreeSet<ProcessId>,
     /// The clients that received a record or the acknowledgment of a record.
     pub active: BTreeSet<ProcessId>,
+    /// The number of records that brokers returned to external consumers.
+    pub fetched_records: u64,
     pub halts: Vec<ClientHalt>,
 }
 
 impl Activity {
+    /// Notes that a record was sent, or that the client `active` received a record or an acknowledgment.
+    fn note_record(&mut self, active: Option<ProcessId>) {
+        self.active.extend(active);
+        if !self.after_records.is_empty() {
+            self.after_records.clear();
+        }
+    }
+
     pub(super) fn observe(&mut self, event: &Event) {
         let process = event.process;
         match &event.fact {
-            Fact::Client(ClientFact::SendAcknowledged { .. } | ClientFact::RecordsFetched { .. }) => {
-                _ = self.active.insert(process)
+            Fact::Client(ClientFact::SendInvoked { .. }) => self.note_record(None),
+            Fact::Client(ClientFact::SendAcknowledged { .. }) => self.note_record(Some(process)),
+            Fact::Client(ClientFact::PollReturned { poll }) if !poll.records.is_empty() => self.note_record(Some(process)),
+            Fact::Client(ClientFact::RecordsFetched { from, to, .. }) => {
+                self.fetched_records += to.0.saturating_sub(from.0);
+                self.note_record(Some(process));
             }
-            Fact::Client(ClientFact::PollReturned { poll }) if !poll.records.is_empty() => _ = self.active.insert(process),
             Fact::Client(ClientFact::Subscribed { group, .. })
             | Fact::Group(GroupFact::MemberJoined { group, .. } | GroupFact::OffsetCommitted { group, .. })
                 if !self.groups.contains(group.as_str()) =>
             {
                 self.groups.insert(group.as_str().to_owned());
             }
-            Fact::Fault(FaultFact::FaultStruck { fault, .. }) => _ = self.fired.insert(*fault),
+            Fact::Fault(FaultFact::FaultStruck { fault, .. }) => {
+                self.fired.insert(*fault);
+                self.after_records.insert(*fault);
+            }
             Fact::Fault(FaultFact::FaultMissed { fault }) => _ = self.missed.insert(*fault, event.step),
             Fact::Network(NetworkFact::ConnectionOpened { .. }) if matches!(process, ProcessId::Client(_)) => {
                 self.connected.insert(process);

@@ -60,14 +60,17 @@ pub(super) struct HealthFold {
 
 impl HealthFold {
     /// Processes an event after the `Ledger` has applied it.
-    pub(super) fn observe(&mut self, event: &Event, ledger: &Ledger) {
+    pub(super) fn observe(&mut self, event: &Event, state: &SharedState) {
         match &event.fact {
-            Fact::Controller(ControllerFact::PartitionChanged { partition, .. }) => self.update_isr(*partition, event.at, ledger),
+            Fact::Controller(_) if state.live.is_deposed(event.process) => {}
+            Fact::Controller(ControllerFact::PartitionChanged { partition, .. }) => {
+                self.update_isr(*partition, event.at, &state.ledger);
+            }
             Fact::Controller(ControllerFact::BrokerUnfenced { broker, .. }) => self.serving = self.serving.with(*broker),
             Fact::Controller(ControllerFact::BrokerFenced { broker, .. }) => self.serving = self.serving.without(*broker),
             Fact::Fault(FaultFact::LinkCut { fault, from, to }) => self.failed_links.push((*fault, *from, *to)),
             Fact::Fault(FaultFact::LinkHealed { fault, from, to }) => {
-                self.failed_links.retain(|link| *link != (*fault, *from, *to))
+                self.failed_links.retain(|link| *link != (*fault, *from, *to));
             }
             Fact::Network(NetworkFact::CertificateRefused { peer, holder, .. }) => {
                 self.expired.get_mut(holder).into_iter().for_each(|(_, rejections)| *rejections += 1);

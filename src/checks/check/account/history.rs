@@ -141,6 +141,11 @@ impl SendHistory {
         self.given_up.retain(|sender, _| sender.by != process);
     }
 
+    /// Returns the topic and the digest of each distinct record that was sent.
+    pub(super) fn contents(&self) -> impl Iterator<Item = (TopicId, Digest)> {
+        self.contents.keys().copied()
+    }
+
     pub(super) fn get(&self, topic: TopicId, digest: Digest) -> Option<&SentContent> {
         self.contents.get(&(topic, digest))
     }

@@ -103,8 +103,8 @@ impl Lags {
         }
     }
 
-    /// Returns the lag in each topic. If `waiting` holds the group's start time and the current time, the records that have not been
-    /// handled yet are included.
+    /// Returns the lag in each topic. If `waiting` holds the group's start time and the current time, the records that have not
+    /// been handled yet are included.
     pub(super) fn report(
         &self,
         until: Handled,

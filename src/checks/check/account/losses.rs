@@ -395,7 +395,8 @@ impl Records {
         if let Some(shrink) = own.rev().find(|shrink| shrink.took(record)) {
             return shrink.cause;
         }
-        // With acks=all, a deposed leader cannot acknowledge a record that its successor lacks, so such a loss has a different cause.
+        // With acks=all, a deposed leader cannot acknowledge a record that its successor lacks, so such a loss has a different
+        // cause.
         if let Some(cause) = self.stale_appends.get(&(record.offset, record.digest)).filter(|_| record.acks != Acks::All) {
             return *cause;
         }

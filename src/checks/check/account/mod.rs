@@ -30,10 +30,10 @@ mod skips;
 mod text;
 mod writes;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::promises::Begin;
-use crate::check::shared::ledger::Ledger;
+use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::state::SharedState;
 use calls::Callers;
 use health::HealthFold;
@@ -45,7 +45,7 @@ use sends::Sends;
 use text::NOTICED;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Acks, ClientFact, ConnectionNumber, ControllerFact, Event, Fact, LogFact, ReplicaFact, WorldFact};
-use tribunal_model::ids::ProcessId;
+use tribunal_model::ids::{Offset, ProcessId};
 use tribunal_model::time::{Duration, Instant};
 use writes::Writers;
 
@@ -130,6 +130,8 @@ pub struct ReaderAccount {
     pub lag: Vec<TopicLag>,
     /// The number of acknowledged records that were still unread at the end of the run, after being readable for at least 5 s.
     pub unread: u64,
+    /// Like `unread`, but for a group or consumer that had shut down for good before the run ended.
+    pub unread_after_stop: u64,
     /// The number of records that were read again although the application did not seek back to them.
     pub read_again: u64,
     /// The number of records that were lost after being consumed.
@@ -199,6 +201,8 @@ pub struct Account {
     pub duplicates: u64,
     /// The topics that rejected writes because their `min.insync.replicas` exceeds their replication factor.
     pub unwritable: Vec<UnwritableTopic>,
+    /// The names of the topics that had at least one committed record, apart from the records of aborted transactions.
+    pub topics_with_records: BTreeSet<String>,
     pub health: Health,
     pub activity: Activity,
 }
@@ -274,7 +278,7 @@ impl AccountFold {
         let ledger = &state.ledger;
         self.now = event.at;
         self.activity.observe(event);
-        self.health.observe(event, ledger);
+        self.health.observe(event, state);
         self.losses.note_shrinks(event, ledger);
         match &event.fact {
             Fact::Client(fact) => {
@@ -346,6 +350,9 @@ impl AccountFold {
     pub(super) fn report(&self, state: &SharedState) -> Account {
         let SharedState { ledger, names, .. } = state;
         let losses = self.losses.report(ledger);
+        let has_record = |ledger: &&PartitionLedger| {
+            ledger.is_deleted || (0..ledger.committed_end().0).any(|offset| !ledger.transactions.is_hidden(Offset(offset)))
+        };
         Account {
             producers: self.writers.report(self.now, names, &losses, &self.late, &self.sends),
             readers: self.readers.report(self.now, &self.losses, state),
@@ -354,6 +361,11 @@ impl AccountFold {
             without_quorum: Duration::ZERO,
             duplicates: 0,
             unwritable: self.writers.unwritable(state),
+            topics_with_records: ledger
+                .data_partitions()
+                .filter(has_record)
+                .map(|it| names.topic(it.partition.topic).into_owned())
+                .collect(),
             health: self.health.report(self.now, state),
             activity: self.activity.clone(),
         }

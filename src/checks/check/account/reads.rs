@@ -227,6 +227,7 @@ impl ReadAccount {
                 skipped,
                 lag: lags.report(until, waiting, &self.readable, state),
                 unread: 0,
+                unread_after_stop: 0,
                 read_again: reader.read_again,
                 read_and_lost: reader.read_and_lost,
                 never_processed: reader.never_processed(now, ledger),
@@ -235,9 +236,11 @@ impl ReadAccount {
                 longest_partition: String::new(),
             };
             let mut longest = reader.longest;
-            // A group without members is not expected to read anything.
+            // A group without members is not expected to read anything, so it has no period without reads.
             if !reader.members.is_empty() {
                 (account.unread, longest) = self.look_at_rest(reader, now, ledger, losses, names);
+            } else {
+                account.unread_after_stop = self.look_at_rest(reader, now, ledger, losses, names).0;
             }
             account.without_reads = longest.span;
             account.longest_partition = longest.partition.map_or_else(String::new, |partition| names.partition(partition));

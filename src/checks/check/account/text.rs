@@ -206,6 +206,9 @@ impl ReaderAccount {
         if self.unread > 0 {
             lines.push(format!("{} still unread when the run ended", acknowledged(self.unread)));
         }
+        if self.unread_after_stop > 0 {
+            lines.push(format!("{} left unread, because reading had stopped", acknowledged(self.unread_after_stop)));
+        }
         if self.read_again > 0 {
             lines.push(format!("{} read more than once", counted(self.read_again, "record")));
         }
@@ -276,7 +279,7 @@ fn wait(what: &str, span: Span) -> Option<String> {
 fn seconds(length: Duration) -> String {
     let tenths = length.0 / 100_000;
     if tenths == 0 {
-        return length.to_string();
+        return if length.0 < 1_000 { length.to_string() } else { Duration::from_millis(length.as_millis()).to_string() };
     }
     format!("{}.{}s", tenths / 10, tenths % 10)
 }

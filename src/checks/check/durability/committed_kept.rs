@@ -148,7 +148,8 @@ impl Check for CommittedKept {
             ObservedChange::Recovered { recovery, .. } => self.judge_replica(ctx, shared.ledger.of(recovery.partition), process),
             ObservedChange::PartitionChanged { partition, before } => self.judge_change(ctx, shared.ledger.of(partition), before),
             ObservedChange::Committed { partition, epoch, commit, .. } => {
-                // The first commit of a new quorum leader shows whether that leader has the metadata that earlier leaders committed.
+                // The first commit of a new quorum leader shows whether that leader has the metadata that earlier leaders
+                // committed.
                 if partition == TopicPartition::METADATA
                     && (Offset(1)..commit.to).contains(&commit.from)
                     && shared.ledger.of(partition).committed_before(epoch) == commit.from

@@ -169,6 +169,7 @@ impl Check for FencedNotInIsr {
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         let Fact::Controller(fact) = &ctx.event.fact else { return };
         match fact {
+            _ if shared.live.is_deposed(ctx.event.process) => {}
             ControllerFact::BrokerRegistered { broker, epoch, .. } => self.register(ctx.event, *broker, *epoch),
             ControllerFact::BrokerFenced { broker, epoch } => self.fence(ctx.event, *broker, *epoch),
             ControllerFact::BrokerUnfenced { broker, epoch } if self.is_present(*broker, *epoch) => {

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use tribunal_model::ids::{BrokerEpoch, BrokerId, BrokerSet, Incarnation, Offset, ProcessId, Step, VoterKey};
+use tribunal_model::ids::{BrokerEpoch, BrokerId, BrokerSet, Incarnation, LeaderEpoch, Offset, ProcessId, Step, VoterKey};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{Duration, Instant};
 
@@ -29,6 +29,10 @@ pub(in crate::check) struct Liveness {
     replaced: Vec<VoterKey>,
     /// The end offset of the committed metadata.
     pub(in crate::check) metadata_end: Offset,
+    /// The latest quorum epoch in which metadata was committed.
+    metadata_epoch: LeaderEpoch,
+    /// The controller that reported the most recent commit, if it had already been deposed.
+    deposed: Option<ProcessId>,
     /// The time and end offset of each recent metadata commit.
     commits: VecDeque<(Instant, Offset)>,
     /// The time of the controller's latest decision. Decisions are tracked separately from commits because the controller also
@@ -90,7 +94,15 @@ impl Liveness {
         }
     }
 
-    pub(in crate::check) fn commit_metadata(&mut self, end: Offset, at: Instant) {
+    /// Returns whether a controller's decisions are outdated. A deposed controller that resumes after a pause can still learn that
+    /// its last records were committed. It then reports decisions that its successor has already reported and may have reversed.
+    pub(in crate::check) fn is_deposed(&self, controller: ProcessId) -> bool {
+        self.deposed == Some(controller)
+    }
+
+    pub(in crate::check) fn commit_metadata(&mut self, (leader, epoch): (ProcessId, LeaderEpoch), end: Offset, at: Instant) {
+        self.deposed = (epoch < self.metadata_epoch).then_some(leader);
+        self.metadata_epoch = self.metadata_epoch.max(epoch);
         if end > self.metadata_end {
             self.metadata_end = end;
             self.commits.push_back((at, end));

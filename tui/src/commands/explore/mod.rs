@@ -18,6 +18,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use clap::Args;
 use serde_json::json;
 use tribunal::Verdict;
+use tribunal::choice::Luck;
 use tribunal::event::counted;
 use tribunal::scenario::Scenario;
 use tribunal::trial::batch::Failure;
@@ -121,7 +122,12 @@ impl Explore {
         let rates = batch.rates(wall);
         batch.add(&former);
         batch.sort();
-        let verdict = Verdict::of_batch(&batch);
+        let mut verdict = Verdict::of_batch(&batch);
+        if scenario.luck == Luck::None && scenario.vary.is_empty() && batch.seeds > 1 {
+            verdict
+                .doubts
+                .push("every seed produced the same run, because randomness is none (use --randomness seeded)".to_owned());
+        }
         if self.json {
             let speed = [("events_per_second", json!(rates.0)), ("turns_per_second", json!(rates.1))];
             stream.end(&of_batch(&batch, &verdict, &repeat, speed))?;

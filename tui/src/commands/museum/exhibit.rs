@@ -132,8 +132,8 @@ impl ShownRule {
         at.map_or_else(String::new, |at| format!(" at step {} ({at})", step.0))
     }
 
-    /// Returns the ways in which the run differs from the scenario's expectations. With `--seeds`, an alternative must pass with every
-    /// seed. The original failure does not have to occur with every seed, because random latencies may prevent it.
+    /// Returns the ways in which the run differs from the scenario's expectations. With `--seeds`, an alternative must pass with
+    /// every seed. The original failure does not have to occur with every seed, because random latencies may prevent it.
     pub(super) fn differences(&self) -> Vec<String> {
         let mut wrong = differences(&self.outcome);
         let missed = self.outcome.summary.faults.iter().filter(|fault| !fault.is_random && fault.effect.was_missed);

@@ -146,7 +146,7 @@ impl Run {
         if let (Some(path), Some(trace)) = (&self.history, &outcome.trace) {
             history::write(path, &trace.events, &scenario.drawn(seed).promises())?;
         }
-        let strict_failure = self.strict && !outcome.warnings.is_empty();
+        let strict_failure = self.strict && !(outcome.warnings.is_empty() && outcome.verdict.doubts.is_empty());
         Ok(if strict_failure { ExitVerdict::NotMet } else { (&outcome.verdict).into() })
     }
 

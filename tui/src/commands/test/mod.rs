@@ -43,8 +43,8 @@ use two::TwoTests;
 /// records.
 ///
 /// The application receives the broker addresses in KAFKA_BOOTSTRAP_SERVERS and BOOTSTRAP_SERVERS. The exit status is 0 if the
-/// application succeeded, no record was lost, duplicated, reordered, skipped or left unread, no transaction was left open, and every
-/// fault fired.
+/// application succeeded, no record was lost, duplicated, reordered, skipped or left unread, no transaction was left open, and
+/// every fault fired.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "Example: tribunal test outage.toml -- python3 packer.py")]
 pub(crate) struct Test {
@@ -248,8 +248,8 @@ impl Test {
         under.settle(&end);
         let told = self.judge(&mut under, (scenario, wanted), Vec::new(), (round.seed, end, took));
         output::line(&if self.json { told.json.to_string() } else { format!("{}\n{}", told.rows, told.verdict.conclusion()) })?;
-        self.keep(&mut under.live, round, told.verdict.is_passed())?;
-        Ok(told.verdict.is_passed())
+        self.keep(&mut under.live, round, told.verdict.failures.is_empty())?;
+        Ok(told.verdict.failures.is_empty())
     }
 
     /// Starts a cluster and opens its brokers' ports. `line` is the link to the other cluster, if there are two clusters.

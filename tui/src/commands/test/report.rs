@@ -76,7 +76,7 @@ impl Report<'_> {
             row("skipped", &problem.detail);
         }
         for ((group, partition), count) in unread.iter().take(NAMED) {
-            row("unread", &format!("group {} did not commit {} in {partition}", group, counted(count, "record")));
+            row("unread", &format!("group {group} did not commit {} in {partition}", counted(count, "record")));
         }
         for part in self.verdict.not_tested.iter().take(NAMED) {
             row("not tested", part);
@@ -85,7 +85,7 @@ impl Report<'_> {
             row("injected", &format!("`{text}` affected {}", counted(count, "response")));
         }
         for id in open.iter().take(NAMED) {
-            row("open", &format!("the last transaction of {} was neither committed nor aborted", id));
+            row("open", &format!("the last transaction of {id} was neither committed nor aborted"));
         }
         for (what, times) in self.refusals.iter().take(NAMED) {
             row("rejected", &format!("{what} ({times}×)"));
@@ -117,7 +117,7 @@ impl Report<'_> {
             json!({ "expected": description, "met": failure.is_none(), "instead": failure.as_ref().map(|failure| &failure.summary) })
         });
         json!({
-            "met": self.verdict.is_passed(),
+            "met": self.verdict.failures.is_empty(),
             "verdict": verdict::json(self.verdict),
             "summary": json::of_account(&self.account),
             "seed": seed,

@@ -117,8 +117,8 @@ impl TwoTests {
         }
     }
 
-    /// Returns the input records of each `--each` whose output topic is in the cluster `index` and whose input topic is in the other
-    /// cluster.
+    /// Returns the input records of each `--each` whose output topic is in the cluster `index` and whose input topic is in the
+    /// other cluster.
     fn inputs_for(&self, [west, east]: &[ClusterThread<UnderTest>; 2], index: usize) -> Result<Vec<InputElsewhere>, Problem> {
         let from = if index == 0 { east } else { west };
         let input = |each: &Each| {
@@ -145,7 +145,7 @@ impl TwoTests {
         if self.whole.json {
             let each: Map<String, Value> = named().map(|(name, told)| (name.clone(), told.json.clone())).collect();
             let reasons: Vec<&str> = verdict.failures.iter().map(|failure| failure.summary.as_str()).collect();
-            let (met, whole) = (verdict.is_passed(), verdict::json(&verdict));
+            let (met, whole) = (verdict.failures.is_empty(), verdict::json(&verdict));
             output::line(&json!({ "met": met, "verdict": whole, "seed": seed, "reasons": reasons, "clusters": each }).to_string())?;
             return Ok(met);
         }
@@ -159,7 +159,7 @@ impl TwoTests {
             ))?;
         }
         output::line(&format!("\n{}", verdict.conclusion()))?;
-        Ok(verdict.is_passed())
+        Ok(verdict.failures.is_empty())
     }
 }
 

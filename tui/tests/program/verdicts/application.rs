@@ -138,8 +138,8 @@ impl Application<'_> {
         self.topic = retry(|| Some(self.broker.leader("orders").0).filter(|topic| *topic != self.topic));
     }
 
-    /// Performs the admin command of the `leaderless` row while both replicas of `stock` are down. The first record in `orders` then
-    /// triggers their restart.
+    /// Performs the admin command of the `leaderless` row while both replicas of `stock` are down. The first record in `orders`
+    /// then triggers their restart.
     fn lower_min_isr(&mut self) {
         self.wait_for_brokers(1);
         let setting = AlterableConfig { name: "min.insync.replicas".to_owned(), value: Some("1".to_owned()), ..Default::default() };

@@ -82,3 +82,39 @@ fn a_search_fails_if_no_run_shows_what_the_scenario_requires() {
         }
     }
 }
+
+#[test]
+fn a_run_that_tests_less_than_intended_has_no_verdict() {
+    let base = "duration = \"20s\"\ncluster = { brokers = 3 }\ntopics = [{ name = \"orders\" }, { name = \"invoices\" }]\n\
+        producers = [{ id = \"shop\", topic = \"orders\", load = { from = \"5s\", until = \"10s\", rate = 4 } }]\n";
+    let consumer = |keys: &str| format!("consumers = [{{ id = \"packer\", group = \"packers\", {keys} }}]");
+    let cases = [
+        (consumer("topics = [\"orders\"], stop = \"7s\""), "group packers left "),
+        (consumer("pattern = \"oders\""), "no consumer read orders"),
+        (
+            consumer(
+                "topics = [\"orders\"], processing = { commit = \"transaction\", writes = { topic = \"invoices\", above = 900000000 } }",
+            ),
+            "no record was committed to invoices",
+        ),
+        (
+            "faults = [{ at = \"6s\", cut = [\"shop\", [\"b1\", \"b2\", \"b3\"]], heal = \"never\" }]".to_owned(),
+            " sends were acknowledged",
+        ),
+        (
+            "chaos = { from = \"11s\", until = \"13s\", every = \"1s\", lasts = [\"100ms\", \"1s\"], kinds = [\"cut\"] }"
+                .to_owned(),
+            "no random fault fired before the last record",
+        ),
+    ];
+    assert!(run(&format!("{base}{}", consumer("topics = [\"orders\"]"))).ends_with("PASSED: report violated no check."));
+    for (tables, doubt) in cases {
+        for command in [&["run", "test.toml"][..], &["explore", "test.toml", "--seeds", "0..2"]] {
+            let text = output(&format!("{base}{tables}"), command);
+            assert!(
+                text.split_once("NO VERDICT: nothing failed, but ").is_some_and(|(_, why)| why.contains(doubt)),
+                "{tables}: {text}"
+            );
+        }
+    }
+}

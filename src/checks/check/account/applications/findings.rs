@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Applications, readable, visible};
 use crate::check::Place;
 use crate::check::account::Missing;
-use crate::check::account::history::SentContent;
+use crate::check::account::history::{SendHistory, SentContent};
 use crate::check::account::losses::Losses;
 use crate::trace::Names;
 use tribunal_model::event::{Acks, FaultIndex, TransactionState, is_internal, keys};
@@ -33,6 +33,8 @@ pub struct Findings {
     pub clients: usize,
     /// The number of sent records that are stored.
     pub stored: u64,
+    /// The number of distinct records that were sent to an existing topic but are not stored, apart from the lost records.
+    pub never_stored: u64,
     /// The number of acknowledged records. Records sent with `acks=0` are never acknowledged.
     pub written: u64,
     /// The number of consumer groups that received an assignment.
@@ -132,6 +134,8 @@ impl Applications {
         };
         let (stored, duplicates) = self.duplicates();
         findings.stored = stored;
+        let all_lost = findings.lost.values().map(|lost| lost.records).sum();
+        findings.never_stored = self.missing_from_logs().saturating_sub(all_lost);
         let lost =
             losses.into_iter().flat_map(|losses| losses.report(&self.checks.state.ledger)).filter(|lost| lost.acks != Acks::None);
         for lost in lost.take(EXAMPLES_MAX) {
@@ -172,6 +176,18 @@ impl Applications {
                 findings.unread.insert((group.to_string(), names.partition(*partition)), unread.len() as u64);
             }
         }
+    }
+
+    /// Returns the number of distinct records that were sent to a topic that still exists, but that are in none of its logs.
+    fn missing_from_logs(&self) -> u64 {
+        let state = self.checks.state();
+        let mut stored: BTreeMap<TopicId, BTreeSet<Digest>> = BTreeMap::new();
+        for partition in self.partitions() {
+            let records = (0..state.committed_end(partition).0).filter_map(|offset| state.committed(partition, Offset(offset)));
+            stored.entry(partition.topic).or_default().extend(records.map(|record| record.digest));
+        }
+        let sent = self.history().into_iter().flat_map(SendHistory::contents);
+        sent.filter(|(topic, digest)| stored.get(topic).is_some_and(|stored| !stored.contains(digest))).count() as u64
     }
 
     fn add_example(&self, names: &Names, problem: &'static str, place: Place, findings: &mut Findings) {

@@ -17,8 +17,8 @@ use crate::check::transactions::log::Fate;
 use crate::check::{Account, CheckResult, Checks, Promises, Watched};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
-    ApiKey, ConnectionNumber, Event, Fact, FaultFact, FaultIndex, GroupFact, NetworkFact, TransactionFact, TransactionState,
-    TransactionalId,
+    ApiKey, ClientFact, ConnectionNumber, Event, Fact, FaultFact, FaultIndex, GroupFact, NetworkFact, TransactionFact,
+    TransactionState, TransactionalId,
 };
 use tribunal_model::ids::{Offset, ProcessId, TopicId, TopicPartition};
 use tribunal_model::time::Instant;
@@ -41,6 +41,8 @@ pub struct Applications {
     struck: BTreeSet<FaultIndex>,
     /// The faults that ended before any client connected and therefore did not affect the application.
     too_early: BTreeSet<FaultIndex>,
+    /// The faults that have fired since an application last sent or received a message.
+    after_last_message: Vec<FaultIndex>,
     errors: BTreeMap<(&'static str, &'static str), u64>,
 }
 
@@ -69,6 +71,7 @@ impl Applications {
             is_cut_short: false,
             struck: BTreeSet::new(),
             too_early: BTreeSet::new(),
+            after_last_message: Vec::new(),
             errors: BTreeMap::new(),
         }
     }
@@ -83,6 +86,14 @@ impl Applications {
     /// Notes that the command under test has exited. Faults that fire afterward cannot affect the application.
     pub fn end(&mut self) {
         self.has_ended = true;
+    }
+
+    /// Notes that the applications have finished, without a known time of exit. The faults that fired after their last message did
+    /// not affect them.
+    pub fn discard_late_faults(&mut self) {
+        for fault in std::mem::take(&mut self.after_last_message) {
+            self.struck.remove(&fault);
+        }
     }
 
     /// Returns the checks that evaluate the run.
@@ -117,6 +128,15 @@ impl Applications {
             None => self.checks.observe_from(event, sender),
         }
         self.now = event.at;
+        let is_application_traffic = match &event.fact {
+            Fact::Client(fact) => matches!(fact, ClientFact::SendAcknowledged { .. } | ClientFact::RecordsFetched { .. }),
+            // The simulated process that stands for an application requests metadata by itself.
+            Fact::Network(NetworkFact::MessageSent { message, .. }) => !matches!(message.api, ApiKey::Metadata),
+            _ => false,
+        };
+        if is_application_traffic && self.clients.contains_key(&event.process) {
+            self.after_last_message.clear();
+        }
         match &event.fact {
             Fact::Network(fact) => self.observe_network(event, fact),
             Fact::Group(fact) => self.observe_group(fact),
@@ -125,6 +145,7 @@ impl Applications {
             }
             Fact::Fault(FaultFact::FaultStruck { fault, .. }) if !self.has_ended => {
                 self.struck.insert(*fault);
+                self.after_last_message.push(*fault);
             }
             Fact::Fault(FaultFact::FaultHealed { fault, .. }) if self.clients.is_empty() => {
                 self.too_early.insert(*fault);

@@ -69,7 +69,9 @@ impl Reading {
         let live =
             self.live.iter().map(|group| (group, "records before its first commit, because it started at the end of the log"));
         let alone = self.committed.keys().filter(|(group, _)| !self.assigned.contains_key(group));
-        let alone = alone.map(|(group, _)| (group, "unread records, because it assigned its partitions manually (assign)"));
+        let alone = alone.map(|(group, _)| {
+            (group, "unread records, because it committed offsets without joining, as a consumer that uses assign does")
+        });
         live.chain(alone).map(|(group, why)| (group.to_string(), why)).collect()
     }
 }

@@ -10,7 +10,7 @@ impl SharedState {
         let event = checks.event;
         match fact {
             RaftFact::MetadataCommitted { end, epoch } => {
-                self.live.commit_metadata(*end, event.at);
+                self.live.commit_metadata((event.process, *epoch), *end, event.at);
                 self.commit(checks, TopicPartition::METADATA, event.process, *epoch, *end);
             }
             RaftFact::MetadataApplied { end } => self.live.apply_metadata(event.process, *end),

@@ -1,0 +1,167 @@
+//! Explains the failure of a consumer group through the group's own events.
+//!
+//! Following messages backward rarely explains such a failure. The coordinator responds only after its log has been replicated, so
+//! the messages lead into replica fetches. A group that is stuck exchanges only heartbeats, and the joins, protocol conversions and
+//! coordinator changes that left it stuck are not connected to those heartbeats.
+
+use std::collections::BTreeSet;
+
+use super::CheckResult;
+use crate::trace::cause::why;
+use crate::trace::groups::is_replication;
+use tribunal_model::event::{
+    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupId, OFFSETS_TOPIC, WorldFact, event_at, offsets_partition,
+};
+use tribunal_model::ids::{ProcessId, Step, TopicId, TopicPartition};
+
+/// A violation that concerns a consumer group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupFailure {
+    pub group: GroupId,
+    /// The violating event and its causes, up to the first replica fetch. The list is empty if the check failed because a deadline
+    /// passed, since the event at the step of such a violation is unrelated.
+    pub causes: Vec<Step>,
+    /// The events that shaped the group up to the violation, latest first. These include the events of the coordinator and of the
+    /// members, the changes of coordinator, and the faults that affected those processes.
+    pub history: Vec<Step>,
+}
+
+impl GroupFailure {
+    /// Explains the violation in `check`. Returns `None` if there is no violation or if it does not concern a consumer group.
+    #[must_use]
+    pub fn of(events: &[Event], check: &CheckResult) -> Option<Self> {
+        let step = check.step?;
+        let group_at = |step: &Step| group_of(events, event_at(events, *step)?);
+        let (group, chain) = match check.name {
+            "converges" => (group_at(&check.earlier_step?)?, Vec::new()),
+            "healthy"
+            | "one-owner-per-partition"
+            | "no-stale-commit"
+            | "fetched-offset"
+            | "processed-at-least-once"
+            | "processed-at-most-once" => (group_at(&step)?, why(events, step)),
+            // This check fails when a broker appends a transaction marker, so only the causes of that event lead to a consumer.
+            "exactly-once" => {
+                let chain = why(events, step);
+                (chain.iter().find_map(group_at)?, chain)
+            }
+            _ => return None,
+        };
+        let is_replication = |step: &Step| event_at(events, *step).is_some_and(|event| is_replication(events, event));
+        let causes = chain.into_iter().take_while(|cause| *cause == step || !is_replication(cause)).collect();
+        let until = events.get(..=usize::try_from(step.0).ok()?)?;
+        let history = history(until, &group, check.place.map(|place| place.partition));
+        Some(Self { group, causes, history })
+    }
+}
+
+/// Returns the group that an event names, or the group of the consumer that emitted the event.
+fn group_of(events: &[Event], event: &Event) -> Option<GroupId> {
+    if let Fact::Group(fact) = &event.fact {
+        return fact.group().cloned();
+    }
+    let until = events.get(..=usize::try_from(event.step.0).ok()?)?;
+    until.iter().rev().filter(|earlier| earlier.process == event.process).find_map(|earlier| used_group(earlier).cloned())
+}
+
+/// Returns the group that a consumer subscribes with or commits offsets for in this event.
+fn used_group(event: &Event) -> Option<&GroupId> {
+    match &event.fact {
+        Fact::Client(ClientFact::Subscribed { group, .. } | ClientFact::ResultSent { group, .. }) => Some(group),
+        Fact::Client(ClientFact::CommitInvoked { commit }) => Some(&commit.group),
+        _ => None,
+    }
+}
+
+/// Returns the steps of a group's events, latest first. Committed offsets are included only for `partition`.
+fn history(events: &[Event], group: &GroupId, partition: Option<TopicPartition>) -> Vec<Step> {
+    let mut parts = Parts::default();
+    let mut history: Vec<&Event> = Vec::new();
+    for event in events {
+        parts.observe(event, group);
+        if !parts.is_affected_by(event, group, partition) {
+            continue;
+        }
+        if history.last().is_some_and(|last| is_repetition(last, event)) {
+            history.pop();
+        }
+        history.push(event);
+    }
+    history.iter().rev().map(|event| event.step).collect()
+}
+
+/// Returns whether `next` supersedes `last`. Consumers commit periodically, so only the last of a series of commits is of interest.
+fn is_repetition(last: &Event, next: &Event) -> bool {
+    match (&last.fact, &next.fact) {
+        (Fact::Group(GroupFact::OffsetCommitted { member, .. }), Fact::Group(GroupFact::OffsetCommitted { member: other, .. }))
+        | (Fact::Group(GroupFact::CommitRefused { member, .. }), Fact::Group(GroupFact::CommitRefused { member: other, .. })) => {
+            member == other
+        }
+        _ => false,
+    }
+}
+
+/// The processes and topics that a group depends on.
+#[derive(Default)]
+struct Parts {
+    consumers: BTreeSet<ProcessId>,
+    coordinator: Option<ProcessId>,
+    /// The partition of `__consumer_offsets` that stores the group.
+    log: Option<TopicPartition>,
+    subscribed: BTreeSet<String>,
+    topics: Vec<(TopicId, String)>,
+}
+
+impl Parts {
+    fn observe(&mut self, event: &Event, group: &GroupId) {
+        if used_group(event) == Some(group) {
+            self.consumers.insert(event.process);
+        }
+        match &event.fact {
+            Fact::Controller(ControllerFact::TopicCreated { topic }) if topic.name == OFFSETS_TOPIC => {
+                self.log = Some(TopicPartition { topic: topic.id, partition: offsets_partition(group, topic.partitions) });
+            }
+            Fact::Controller(ControllerFact::TopicCreated { topic }) => self.topics.push((topic.id, topic.name.clone())),
+            Fact::Client(ClientFact::Subscribed { group: of, topics }) if of == group => {
+                self.subscribed.extend(topics.iter().cloned());
+            }
+            Fact::Group(GroupFact::CoordinatorLoaded { partition, .. }) if self.log == Some(*partition) => {
+                self.coordinator = Some(event.process);
+            }
+            _ => {}
+        }
+    }
+
+    fn is_affected_by(&self, event: &Event, group: &GroupId, read: Option<TopicPartition>) -> bool {
+        let takes_part = |process: ProcessId| self.consumers.contains(&process) || self.coordinator == Some(process);
+        match &event.fact {
+            Fact::Group(GroupFact::CoordinatorLoaded { partition, .. } | GroupFact::CoordinatorUnloaded { partition }) => {
+                self.log == Some(*partition)
+            }
+            Fact::Group(
+                GroupFact::OffsetCommitted { group: of, partition, .. }
+                | GroupFact::OffsetExpired { group: of, partition, .. }
+                | GroupFact::OffsetDeleted { group: of, partition },
+            ) => of == group && read == Some(*partition),
+            Fact::Group(fact) => fact.group() == Some(group),
+            Fact::Client(
+                ClientFact::GroupJoined { group: of, .. }
+                | ClientFact::GroupLeft { group: of, .. }
+                | ClientFact::MembershipLost { group: of, .. }
+                | ClientFact::PartitionsAssigned { group: of, .. }
+                | ClientFact::PartitionsRevoked { group: of, .. }
+                | ClientFact::PartitionsLost { group: of, .. }
+                | ClientFact::PollOverdue { group: of },
+            ) => of == group,
+            Fact::Controller(ControllerFact::TopicDeleted { topic } | ControllerFact::PartitionsAdded { topic, .. }) => {
+                self.topics.iter().any(|(id, name)| id == topic && self.subscribed.contains(name))
+            }
+            Fact::World(fact) => {
+                let is_pause = matches!(fact, WorldFact::ProcessPaused {} | WorldFact::ProcessResumed {});
+                (is_pause || fact.is_end_of_process()) && takes_part(event.process)
+            }
+            Fact::Fault(FaultFact::LinkCut { from, to, .. }) => takes_part(*from) && takes_part(*to),
+            _ => false,
+        }
+    }
+}
