@@ -14,8 +14,10 @@ use tribunal::{Batch, ClientFact, Duration, Fact, FailureKind, LogFact, ProcessI
 use crate::verdict_rules::{Clients, Rule, Workload, rules_for};
 
 fn consumer(offset_reset: &str) -> KafkaResult<StreamConsumer> {
-    let consumer: StreamConsumer =
-        ClientConfig::new().set("group.id", "packers").set("auto.offset.reset", offset_reset).create()?;
+    // The session must expire while the service is down, so that the admin client can delete the group.
+    let mut config = ClientConfig::new();
+    config.set("session.timeout.ms", "2000").set("heartbeat.interval.ms", "500");
+    let consumer: StreamConsumer = config.set("group.id", "packers").set("auto.offset.reset", offset_reset).create()?;
     consumer.subscribe(&["orders"])?;
     Ok(consumer)
 }
