@@ -3,13 +3,14 @@
 use std::ops::{ControlFlow, Range};
 
 use serde_json::{Value, json};
-use tribunal::FailureReason;
 use tribunal::check::{CheckResult, Status};
 use tribunal::choice::Luck;
 use tribunal::event::counted;
+use tribunal::scenario::Allowance;
 use tribunal::scenario::{CountSpec, Expectation, Scenario};
 use tribunal::trial::explore::{Plan, explore};
 use tribunal::trial::{Outcome, Trial};
+use tribunal::{FailureKind, FailureReason};
 
 use super::super::problem::Problem;
 
@@ -35,6 +36,9 @@ pub(super) struct ShownRule {
 
 /// The results of one scenario across many seeds.
 pub(super) struct Many {
+    /// The number of seeds with which a fault did not fire or a required check was not exercised. Such a seed neither passes nor
+    /// contradicts the exhibit.
+    untested: u64,
     pub seeds: u64,
     /// The number of seeds that met the expectations.
     pub met: u64,
@@ -100,7 +104,11 @@ impl ShownRule {
     /// Describes how many seeds met the expectations. Returns `None` unless `--seeds` was given.
     pub(super) fn many_result(&self) -> Option<String> {
         let what = if self.rule.is_some() { "passed" } else { "reproduced" };
-        self.many.as_ref().map(|many| format!("{what} with {} of {}", many.met, counted(many.seeds, "seed")))
+        self.many.as_ref().map(|many| {
+            let untested =
+                if many.untested > 0 { format!(" ({} did not reach the situation)", many.untested) } else { String::new() };
+            format!("{what} with {} of {}{untested}", many.met, counted(many.seeds, "seed"))
+        })
     }
 
     /// Formats the counters that have an expected value in the scenario.
@@ -165,7 +173,7 @@ impl ShownRule {
             .collect();
         let many = self.many.as_ref().map(|many| {
             let first = many.first_unmet.as_ref().map(|(seed, _)| seed);
-            json!({ "seeds": many.seeds, "met": many.met, "first_unmet": first })
+            json!({ "seeds": many.seeds, "met": many.met, "untested": many.untested, "first_unmet": first })
         });
         json!({
             "rule": self.rule,
@@ -186,12 +194,19 @@ impl Many {
         let scenario = scenario.with_randomness(Luck::Seeded)?;
         let one = |seed| {
             let outcome = Trial::of(&scenario).keep_trace(false).run(seed);
-            if outcome.met == Some(true) { None } else { Some(differences(&outcome).join("; ")) }
+            // A trigger can depend on a random choice, such as which controller is elected first.
+            let failures = &outcome.verdict.failures;
+            let is_untested = failures
+                .iter()
+                .any(|failure| failure.allowance() == Some(Allowance::Unused) || failure.kind == FailureKind::NothingTested)
+                && !failures.iter().any(FailureReason::is_violated_check);
+            (is_untested, (outcome.met != Some(true)).then(|| differences(&outcome).join("; ")))
         };
-        let mut many = Self { seeds: 0, met: 0, first_unmet: None };
-        explore(&Plan::of(seeds.clone()), one, |seed, unmet| {
+        let mut many = Self { seeds: 0, met: 0, untested: 0, first_unmet: None };
+        explore(&Plan::of(seeds.clone()), one, |seed, (is_untested, unmet)| {
             many.seeds += 1;
             match unmet {
+                _ if is_untested => many.untested += 1,
                 None => many.met += 1,
                 Some(what) if many.first_unmet.as_ref().is_none_or(|(first, _)| seed < *first) => {
                     many.first_unmet = Some((seed, what));
