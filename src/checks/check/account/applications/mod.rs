@@ -130,7 +130,7 @@ impl Applications {
         self.now = event.at;
         let is_application_traffic = match &event.fact {
             Fact::Client(fact) => matches!(fact, ClientFact::SendAcknowledged { .. } | ClientFact::RecordsFetched { .. }),
-            // The simulated process that stands for an application requests metadata by itself.
+            // The simulated process that stands for an application requests metadata automatically.
             Fact::Network(NetworkFact::MessageSent { message, .. }) => !matches!(message.api, ApiKey::Metadata),
             _ => false,
         };
