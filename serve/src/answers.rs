@@ -7,34 +7,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use tribunal::ids::TopicPartition;
 use tribunal::protocol::{NamedPartition, Request};
 use tribunal::scenario::ANSWERED_APIS;
-pub use tribunal::scenario::AnswerHarm as Harm;
+pub use tribunal::scenario::{AnswerHarm as Harm, WITH_GROUP, WITH_TOPICS};
 
 use crate::call::{CallPlan, ClientCall};
-
-/// The APIs whose requests name partitions.
-pub const WITH_TOPICS: [&str; 8] = [
-    "Produce",
-    "Fetch",
-    "ListOffsets",
-    "OffsetForLeaderEpoch",
-    "OffsetCommit",
-    "OffsetFetch",
-    "AddPartitionsToTxn",
-    "TxnOffsetCommit",
-];
-
-/// The APIs whose requests name a consumer group.
-pub const WITH_GROUP: [&str; 9] = [
-    "JoinGroup",
-    "SyncGroup",
-    "Heartbeat",
-    "LeaveGroup",
-    "ConsumerGroupHeartbeat",
-    "OffsetCommit",
-    "OffsetFetch",
-    "AddOffsetsToTxn",
-    "TxnOffsetCommit",
-];
 
 /// Selects the requests that a fault applies to. A field that is `None` matches every request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -52,7 +52,7 @@ pub use parts::model::{
 };
 pub use parts::security_model::{Holder, Security, SecurityFault, UserSpec, Validity};
 pub(crate) use parts::trigger_match::{ActionCounter, RecordCounter};
-pub use reader::answers::ANSWERED_APIS;
+pub use reader::answers::{ANSWERED_APIS, WITH_GROUP, WITH_TOPICS};
 pub use reader::expect::CHECKS;
 pub use reader::pair::ScenarioFile;
 pub(crate) use reader::read::{BYTES_MAX, DURATION_MAX};

@@ -28,3 +28,12 @@ pub fn config(cases: u32) -> Config {
     let rng_seed = if default.rng_seed == RngSeed::Random { RngSeed::Fixed(0) } else { default.rng_seed };
     Config { cases, rng_seed, failure_persistence: None, ..default }
 }
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    #[should_panic(expected = "needs at least one case")]
+    fn a_property_test_without_cases_is_rejected() {
+        let _ = super::config(0);
+    }
+}

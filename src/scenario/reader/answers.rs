@@ -87,7 +87,7 @@ const NEVER_REFUSED: [&str; 8] = [
 ];
 
 /// The APIs whose requests contain partitions (see [`Request::names_partition`](crate::protocol::Request::names_partition)).
-const WITH_TOPICS: [&str; 8] = [
+pub const WITH_TOPICS: [&str; 8] = [
     "Produce",
     "Fetch",
     "ListOffsets",
@@ -99,7 +99,7 @@ const WITH_TOPICS: [&str; 8] = [
 ];
 
 /// The APIs whose requests contain a group ID (see [`Request::group`](crate::protocol::Request::group)).
-const WITH_GROUP: [&str; 9] = [
+pub const WITH_GROUP: [&str; 9] = [
     "JoinGroup",
     "SyncGroup",
     "Heartbeat",

@@ -130,10 +130,19 @@ impl Failure {
     ///
     /// Returns an error if the run does not reproduce the failure or if the scenario cannot be expressed as text.
     pub fn shrink(&self, scenario: &Scenario) -> Result<Shrunk, ShrinkError> {
+        self.shrink_with_jobs(scenario, Plan::of(0..0).jobs)
+    }
+
+    /// Like [`Failure::shrink`], but runs at most `jobs` candidate scenarios in parallel.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the run does not reproduce the failure or if the scenario cannot be expressed as text.
+    pub fn shrink_with_jobs(&self, scenario: &Scenario, jobs: usize) -> Result<Shrunk, ShrinkError> {
         if self.check == COUNTS {
             return Err(ShrinkError::NotShown { seed: self.seed, shows: Vec::new() });
         }
-        shrink(scenario, self.seed, &Goal::Violated(self.check.to_owned()), &mut |_| ControlFlow::Continue(()))
+        shrink_with_jobs(scenario, self.seed, &Goal::Violated(self.check.to_owned()), jobs, &mut |_| ControlFlow::Continue(()))
     }
 }
 

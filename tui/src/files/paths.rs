@@ -7,7 +7,7 @@
 //! Invariant: a check never changes an existing file and leaves no file behind.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, Metadata};
+use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
@@ -78,7 +78,7 @@ impl CommandPaths {
     #[cfg(unix)]
     fn with_stream(mut self, stream: impl std::os::fd::AsFd, name: &str) -> Self {
         let metadata = stream.as_fd().try_clone_to_owned().and_then(|stream| File::from(stream).metadata());
-        if let Some(file) = metadata.ok().filter(Metadata::is_file) {
+        if let Some(file) = metadata.ok().filter(fs::Metadata::is_file) {
             self.owners.entry(FileId::of_metadata(&file)).or_insert_with(|| format!("the {name} of this command"));
         }
         self
@@ -130,7 +130,7 @@ impl FileId {
     }
 
     #[cfg(unix)]
-    fn of_metadata(metadata: &Metadata) -> Self {
+    fn of_metadata(metadata: &fs::Metadata) -> Self {
         use std::os::unix::fs::MetadataExt as _;
         Self::Inode { device: metadata.dev(), inode: metadata.ino() }
     }

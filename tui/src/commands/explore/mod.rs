@@ -149,7 +149,7 @@ impl Explore {
             for kind in batch.kinds() {
                 let number = numbers.entry(kind.shortest.check).or_insert(0);
                 let file = next_file(&paths, folder, kind.shortest.check, number);
-                let line = write_small(&scenario, kind.shortest, &file)?;
+                let line = write_small(&scenario, kind.shortest, &file, jobs)?;
                 line.filter(|_| !self.json).map_or(Ok(()), |line| output::line(&line))?;
             }
         }
@@ -185,8 +185,8 @@ fn next_file(paths: &CommandPaths, folder: &Path, check: &str, number: &mut u32)
 
 /// Shrinks a failing run, writes the result to `file` and returns a message with the command that displays the result. Returns
 /// `None` if the failure is an unexpected counter value, which a smaller run cannot reproduce.
-fn write_small(scenario: &Scenario, failure: &Failure, file: &Path) -> Result<Option<String>, Problem> {
-    let Ok(small) = failure.shrink(scenario) else { return Ok(None) };
+fn write_small(scenario: &Scenario, failure: &Failure, file: &Path, jobs: usize) -> Result<Option<String>, Problem> {
+    let Ok(small) = failure.shrink_with_jobs(scenario, jobs) else { return Ok(None) };
     let folder = file.parent().unwrap_or(Path::new("."));
     let written = std::fs::create_dir_all(folder).and_then(|()| replace(file, &small.scenario.text));
     written.map_err(|error| Problem::new(format!("cannot write {}: {error}", file.display())))?;
