@@ -30,7 +30,13 @@ pub(super) fn choices(
         Measure::Controller => processes(scenario.cluster.controllers(), right, then),
         Measure::Owner(_, group) => processes(group.consumers.clone(), right, then),
         Measure::Isr(_) => sets(&brokers().collect::<Vec<_>>(), right, then),
+        Measure::Stopped(_) => {
+            let consuming = other.unwrap_or(0);
+            let alone = (0..u64::BITS).map(|bit| consuming & (1 << bit));
+            first([right, then].into_iter().chain([consuming].into_iter().chain(alone).map(GaugeValue::Members)).collect(), OTHERS)
+        }
         Measure::Acknowledged(_)
+        | Measure::Revoked(_)
         | Measure::Read(_)
         | Measure::Processed(_)
         | Measure::LogStart(..)

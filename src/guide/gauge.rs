@@ -22,6 +22,8 @@ pub(super) enum GaugeValue {
     Number(u64),
     Process(ProcessId),
     Brokers(BrokerSet),
+    /// A set of group members, with one bit for each entry of [`Readers::consumers`].
+    Members(u64),
     /// The quantity has no value, for example because there is no leader, owner or committed offset.
     Nothing,
 }
@@ -34,6 +36,8 @@ pub(super) struct Gauge<'a> {
     until: Step,
     /// The running total, if the question asks for a count of events.
     count: u64,
+    /// The members that have revoked all of their partitions, as in [`GaugeValue::Members`].
+    stopped: u64,
     value: GaugeValue,
     /// The tracked value at the time the question is asked.
     value_then: GaugeValue,
@@ -56,8 +60,14 @@ pub(super) fn follow(mut gauges: Vec<&mut Gauge<'_>>, events: &[Event], checks: 
         acknowledged += u64::from(matches!(event.fact, Fact::Client(ClientFact::SendAcknowledged { .. })));
         for gauge in gauges.iter_mut().filter(|gauge| event.step <= gauge.until) {
             gauge.observe(event, &view, checks);
-            if event.step == gauge.until {
-                gauge.other = gauge.mistaken_for(&view, acknowledged);
+            match &gauge.spec.measure {
+                // Only the members that are consuming when the question is asked can stop.
+                Measure::Stopped(group) if event.step == gauge.asked_at => {
+                    gauge.other = Some(members(group, |member| owns_partitions(&view, group, member)));
+                }
+                Measure::Stopped(_) => {}
+                _ if event.step == gauge.until => gauge.other = gauge.mistaken_for(&view, acknowledged),
+                _ => {}
             }
         }
     }
@@ -70,6 +80,7 @@ impl<'a> Gauge<'a> {
             asked_at,
             until,
             count: 0,
+            stopped: 0,
             value: GaugeValue::Nothing,
             value_then: GaugeValue::Nothing,
             set_before: None,
@@ -84,6 +95,11 @@ impl<'a> Gauge<'a> {
 
     fn observe(&mut self, event: &Event, view: &View, checks: &[CheckResult]) {
         self.count += self.counted(event, view);
+        if let Measure::Stopped(group) = &self.spec.measure
+            && self.revoked(event, group) > 0
+        {
+            self.stopped |= members(group, |member| member == event.process && !owns_partitions(view, group, member));
+        }
         if event.step > self.asked_at && self.is_explained_by(event, view) {
             self.explained_by = Some(event.step);
         }
@@ -129,6 +145,19 @@ impl<'a> Gauge<'a> {
             (Measure::TimesProcessed(readers, at, wanted), ClientFact::RecordProcessed { partition, offset, .. }) => {
                 u64::from(offset == wanted && is_by(readers) && named(view, at) == Some(*partition))
             }
+            (Measure::Revoked(group), _) => self.revoked(event, group),
+            _ => 0,
+        }
+    }
+
+    /// Returns the number of partitions that a member of `group` revokes or loses in an event that follows the question.
+    fn revoked(&self, event: &Event, group: &Readers) -> u64 {
+        match &event.fact {
+            Fact::Client(ClientFact::PartitionsRevoked { partitions, .. } | ClientFact::PartitionsLost { partitions, .. })
+                if event.step > self.asked_at && group.consumers.contains(&event.process) =>
+            {
+                partitions.len() as u64
+            }
             _ => 0,
         }
     }
@@ -147,6 +176,7 @@ impl<'a> Gauge<'a> {
         let leader = |at: &NamedPartition| view.partition(named(view, at)?)?.leader();
         let offset = match &self.spec.measure {
             Measure::Acknowledged(_) => return Some(acknowledged),
+            Measure::Revoked(group) => return Some(view.group(&group.name)?.owned.len() as u64),
             Measure::Read(readers) | Measure::Processed(readers) => return Some(readable(readers)),
             Measure::LogStart(at, Some(_)) => leader(at)?.start,
             Measure::LogEnd(at, Some(_)) | Measure::HighWatermark(at, None) => leader(at)?.end,
@@ -210,9 +240,12 @@ impl<'a> Gauge<'a> {
                 number(partition(at).and_then(|partition| first_with_key(partition, key)).map(|offset| offset.0))
             }
             Measure::Lost(at) => number(Some(partition(at).map_or(0, lost))),
-            Measure::Acknowledged(_) | Measure::Read(_) | Measure::Processed(_) | Measure::TimesProcessed(..) => {
-                GaugeValue::Number(self.count)
-            }
+            Measure::Acknowledged(_)
+            | Measure::Read(_)
+            | Measure::Processed(_)
+            | Measure::TimesProcessed(..)
+            | Measure::Revoked(_) => GaugeValue::Number(self.count),
+            Measure::Stopped(_) => GaugeValue::Members(self.stopped),
             Measure::Owner(at, group) => {
                 let owned = named(view, at).and_then(|id| {
                     let mut owned = view.group(&group.name)?.owned.iter();
@@ -341,6 +374,15 @@ fn facts_of<'a>(event: &'a Event, at: &NamedPartition, names: &Names) -> Option<
         }
         _ => None,
     }
+}
+
+/// Returns the members of a group that satisfy `is_meant`, as in [`GaugeValue::Members`].
+fn members(group: &Readers, is_meant: impl Fn(ProcessId) -> bool) -> u64 {
+    (0..u64::BITS).zip(&group.consumers).filter(|(_, member)| is_meant(**member)).map(|(bit, _)| 1 << bit).sum()
+}
+
+fn owns_partitions(view: &View, group: &Readers, member: ProcessId) -> bool {
+    view.group(&group.name).and_then(|group| group.consumer(member)).is_some_and(|consumer| !consumer.owns.is_empty())
 }
 
 /// Resolves a topic name and partition index to a partition id.

@@ -128,6 +128,10 @@ impl Guide {
         gauge::follow(gauges.iter_mut().map(|(_, gauge)| gauge).collect(), events, checks);
         let mut moments: Vec<Moment> =
             found.iter().map(|(step, spec)| Moment { step: *step, text: spec.text.clone(), question: None }).collect();
+        let next = scenario.lesson().next;
+        if let Some(last) = moments.last_mut().filter(|_| !next.is_empty()) {
+            last.text = format!("{} {next}", last.text);
+        }
         for (index, gauge) in gauges {
             if let Some(moment) = moments.get_mut(index) {
                 moment.question = Some(gauge.question(scenario, events, &names, checks));
@@ -162,6 +166,12 @@ impl Question {
     pub fn lettered(&self) -> impl Iterator<Item = (char, &str)> {
         letters().zip(self.choices.iter().map(String::as_str))
     }
+}
+
+/// Returns the step of each entry in [`Scenario::guide`], or `None` for a stop that waits for an event that does not occur.
+#[must_use]
+pub fn stop_steps(scenario: &Scenario, events: &[Event]) -> Vec<Option<Step>> {
+    moments::steps(&scenario.guide, events)
 }
 
 fn letters() -> impl Iterator<Item = char> {

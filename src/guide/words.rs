@@ -6,6 +6,7 @@ use crate::event::{Names, PartitionFacts};
 use crate::ids::{BrokerId, ProcessId};
 use crate::scenario::Measure;
 use crate::time::Instant;
+use crate::trace::narration::listed;
 
 /// Formats the time that a question refers to, such as `at 3s` or `at the end of the run`.
 pub(super) fn when(by: Option<Instant>) -> String {
@@ -19,6 +20,12 @@ pub(super) fn value(value: GaugeValue, measure: &Measure, names: &Names) -> Stri
         GaugeValue::Number(number) => number.to_string(),
         GaugeValue::Process(process) => names.process(process).into_owned(),
         GaugeValue::Brokers(brokers) => names.brokers(brokers),
+        GaugeValue::Members(0) => "no consumer".to_owned(),
+        GaugeValue::Members(bits) => {
+            let all = if let Measure::Stopped(group) = measure { group.consumers.as_slice() } else { &[] };
+            let members = (0..u64::BITS).zip(all).filter(|(bit, _)| bits & (1 << bit) != 0);
+            listed(&members.map(|(_, member)| names.process(*member)).collect::<Vec<_>>())
+        }
         GaugeValue::Nothing => match measure {
             Measure::Leader(_) => "no broker".to_owned(),
             Measure::Owner(..) => "no member".to_owned(),
@@ -61,6 +68,8 @@ fn usual(measure: &Measure, names: &Names) -> String {
         Measure::Committed(group, at) => format!("What is the committed offset for {at} in group {group}?"),
         Measure::Position(consumer, at) => format!("Which offset of {at} will {} read next?", names.process(*consumer)),
         Measure::Generation(group) => format!("What is the generation of group {group}?"),
+        Measure::Stopped(group) => format!("Which consumers of group {} have had to stop consuming?", group.name),
+        Measure::Revoked(group) => format!("How many partitions have been revoked in group {}?", group.name),
         Measure::Topic(topic) => format!("Does the topic {topic} exist?"),
         Measure::Controller => "Which controller is active?".to_owned(),
         Measure::Violation(check) => format!("Has the check {check} been violated?"),
@@ -98,6 +107,10 @@ pub(super) fn statement(value: GaugeValue, measure: &Measure, names: &Names, whe
         Measure::Committed(group, at) => format!("the committed offset of group {group} for {at} is {text}"),
         Measure::Position(consumer, at) => format!("the position of {} in {at} is {text}", names.process(*consumer)),
         Measure::Generation(group) => format!("the generation of group {group} is {text}"),
+        Measure::Stopped(_) => format!("{text} had to stop consuming"),
+        Measure::Revoked(group) => {
+            format!("{} {} revoked in group {}", counted_or_none(value, "partition"), verb(value), group.name)
+        }
         Measure::Topic(topic) => {
             format!("there is {} topic named {topic}", if value == GaugeValue::Truth(true) { "a" } else { "no" })
         }

@@ -88,7 +88,7 @@ disk = { write = ["0us", "0us"], read = ["0us", "0us"], sync = ["0us", "0us"] }
 
 /// The top-level keys that hold a scenario's metadata, expected results and clients. A session ignores these keys because they do
 /// not describe the cluster.
-const LEFT_OUT: [&str; 18] = [
+const LEFT_OUT: [&str; 19] = [
     "name",
     "kind",
     "story",
@@ -100,6 +100,7 @@ const LEFT_OUT: [&str; 18] = [
     "heal-time",
     "expect",
     "rules",
+    "lesson",
     "guide",
     "vary",
     "producers",

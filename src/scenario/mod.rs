@@ -46,6 +46,7 @@ pub use parts::fault_model::{
 };
 pub use parts::geography::{Geography, Line, Region};
 pub use parts::guide_model::{Measure, MomentSpec, QuestionSpec, Readers};
+pub use parts::lesson_model::{FlowSpec, Layer, LessonSpec};
 pub use parts::model::{
     ClockSpec, Cluster, Comparison, ConsumerSpec, CountSpec, DiskSpec, Expectation, Functions, Load, NetworkSpec, ProducerSpec,
     Promise, RuleBlock, Scenario, ScenarioKind, ServerSpec, ServiceSpec, Vary,

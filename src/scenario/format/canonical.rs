@@ -1,5 +1,5 @@
-//! The canonical text of a scenario, as stored in a trace. Comments, blank lines, the byte order mark, Windows line endings and the
-//! guide are removed. As a result, files that differ only in these respects have the same trace hash.
+//! The canonical text of a scenario, as stored in a trace. Comments, blank lines, the byte order mark, Windows line endings, the
+//! guide and `[lesson]` are removed. As a result, files that differ only in these respects have the same trace hash.
 
 use std::borrow::Cow;
 
@@ -14,7 +14,7 @@ pub(crate) fn run_text(text: &str) -> String {
     without_guide(&without_comments(text))
 }
 
-/// Removes the `[[guide]]` tables from scenario text. The text must contain no comments.
+/// Removes `[lesson]` and the `[[guide]]` tables from scenario text. The text must contain no comments.
 fn without_guide(text: &str) -> String {
     let (mut kept, mut rest) = (String::with_capacity(text.len()), text);
     // Track which table the following keys belong to. Before the first header, keys belong to the root table.
@@ -23,7 +23,7 @@ fn without_guide(text: &str) -> String {
         let (statement, after) = rest.split_at(statement_end(rest));
         rest = after;
         let is_header = statement.trim_start().starts_with('[');
-        let is_named_guide = first_key(statement) == "guide";
+        let is_named_guide = matches!(first_key(statement), "guide" | "lesson");
         if is_header {
             (is_root, is_in_guide) = (false, is_named_guide);
         }
@@ -135,6 +135,7 @@ mod tests {
             "[[guide]]\nat = \"1s\"\ntext = \"[[faults]]\"\n",
             "[[guide]] # one\nat = \"1s\"\ntext = \"\"\"\n[expect]\n\"\"\"\ntry = { a = [\n[1],\n] }\n\n[[ \"guide\" ]]\nat = \"2s\"\n",
             "[[guide]]\nat = \"1s\"\n[guide.try]\nacks = \"all\"\n",
+            "[lesson]\ntitle = \"One\"\nlayers = [\n\"keys\"]\n",
         ] {
             assert_eq!(run_text(&format!("{head}{guide}{tail}")), plain, "{guide}");
             assert_eq!(run_text(&format!("{head}{tail}{guide}")), plain, "{guide}");

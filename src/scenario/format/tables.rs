@@ -10,6 +10,7 @@ use crate::scenario::format::security_tables::{CERTIFICATE, USER};
 use crate::scenario::format::shape::{KeySpec, Shape, TableSpec, may, must};
 use crate::scenario::reader::expect::CHECKS;
 use crate::scenario::reader::guide::GUIDE;
+use crate::scenario::reader::lesson::LESSON;
 
 /// The maximum number of partitions in a topic.
 pub(in crate::scenario) const PARTITIONS_MAX: i64 = 10_000;
@@ -102,6 +103,7 @@ pub(in crate::scenario) const SCENARIO: TableSpec = TableSpec {
             Shape::Tables(&RULE),
             "Alternative versions of the scenario, each with different settings and its own expected result.",
         ),
+        may("lesson", Shape::Table(&LESSON), "The title of a lesson and what the Flow view shows."),
         may(
             "guide",
             Shape::Tables(&GUIDE),

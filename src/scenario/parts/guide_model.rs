@@ -65,6 +65,10 @@ pub enum Measure {
     Position(ProcessId, NamedPartition),
     /// `generation of g1` is the group's generation.
     Generation(String),
+    /// `consumers of g1 that stop` lists the members that revoke all of their partitions after the question is asked.
+    Stopped(Readers),
+    /// `partitions revoked in g1` counts the partitions that the members revoke after the question is asked.
+    Revoked(Readers),
     /// `topic late` asks whether the topic `late` exists.
     Topic(String),
     /// `active controller` is the leader of the metadata quorum.

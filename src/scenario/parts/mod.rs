@@ -5,6 +5,7 @@ pub(super) mod answer_model;
 pub(super) mod fault_model;
 pub(super) mod geography;
 pub(super) mod guide_model;
+pub(super) mod lesson_model;
 pub(super) mod losses;
 pub(super) mod model;
 pub(super) mod promises;

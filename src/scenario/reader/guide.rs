@@ -10,6 +10,8 @@ use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::shape::{Shape, TableSpec, may, must};
 use crate::scenario::parts::fault_model::When;
 use crate::scenario::parts::guide_model::{MomentSpec, QuestionSpec};
+use crate::scenario::parts::lesson_model::FlowSpec;
+use crate::scenario::reader::lesson::{LAYERS, PARTITIONS, flow};
 use crate::scenario::reader::measure::{self, measure};
 use crate::scenario::reader::scope::NamesInScope;
 use crate::scenario::reader::trigger::{self, trigger};
@@ -27,22 +29,23 @@ pub(in crate::scenario) const GUIDE: TableSpec = TableSpec {
         may("by", Shape::Time, "The point in time that the question refers to. Default: the end of the run."),
         may("question", Shape::Text, "Custom wording for the question."),
         may("try", Shape::Settings, "Settings that lead to a different answer to the question, in the same syntax as --set."),
+        LAYERS,
+        PARTITIONS,
     ],
 };
+
+/// A guide stop, and what the Flow view shows from that stop on.
+type Stop = (MomentSpec, FlowSpec);
 
 /// Returns the parsed `[[guide]]` entries, and a warning for each entry that was skipped.
 ///
 /// `is_changed` indicates that `--set` options override the scenario's text. With such overrides, an invalid `[[guide]]` entry is
 /// skipped instead of causing an error, so that the user can still watch the run. For example, an entry may refer to a partition
 /// that no longer exists.
-pub(in crate::scenario) fn guide(
-    root: &ReadTable<'_>,
-    scope: &NamesInScope,
-    is_changed: bool,
-) -> Read<(Vec<MomentSpec>, Vec<String>)> {
+pub(in crate::scenario) fn guide(root: &ReadTable<'_>, scope: &NamesInScope, is_changed: bool) -> Read<(Vec<Stop>, Vec<String>)> {
     let (mut moments, mut notes) = (Vec::new(), Vec::new());
     for table in root.tables("guide", &GUIDE)? {
-        match moment(&table, scope) {
+        match moment(&table, scope, is_changed) {
             Ok(moment) => moments.push(moment),
             Err(mistake) if is_changed => {
                 notes.push(format!("line {}: skipped a guide stop: {}", mistake.line, mistake.message));
@@ -53,12 +56,13 @@ pub(in crate::scenario) fn guide(
     Ok((moments, notes))
 }
 
-fn moment(table: &ReadTable<'_>, scope: &NamesInScope) -> Read<MomentSpec> {
+fn moment(table: &ReadTable<'_>, scope: &NamesInScope, is_changed: bool) -> Read<Stop> {
     let when = when(table, scope)?;
     let text = plain_text(&table.need("text"))?;
     let question = question(table, scope, &when)?;
+    let flow = flow(table, scope, is_changed)?;
     table.close();
-    Ok(MomentSpec { when, text, question, line: table.source.line(&table.span) })
+    Ok((MomentSpec { when, text, question, line: table.source.line(&table.span) }, flow))
 }
 
 fn when(table: &ReadTable<'_>, scope: &NamesInScope) -> Read<When> {
@@ -112,7 +116,7 @@ fn given<'a>(item: &KeyItem<'a>) -> Read<Vec<Given<'a>>> {
 }
 
 /// Returns the text as a single paragraph, with its whitespace collapsed.
-fn plain_text(item: &KeyItem<'_>) -> Read<String> {
+pub(super) fn plain_text(item: &KeyItem<'_>) -> Read<String> {
     let text = item.text()?.split_whitespace().collect::<Vec<_>>().join(" ");
     if text.is_empty() { Err(item.bad(format!("`{}` must not be empty", item.key))) } else { Ok(text) }
 }

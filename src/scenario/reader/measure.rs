@@ -16,7 +16,10 @@ pub(in crate::scenario) const FORMS: &str = "The question must have one of these
     \"high watermark of orders-0 on b2\", \"record 3 in orders-0\", \"key E in orders-0\", \"offset of key E in orders-0\", \
     \"lost records of orders-0\", \"records acknowledged to p1\", \"records read by c1\", \"records processed by g1\", \"times g1 processes record 3 of orders-0\", \
     \"owner of orders-0 in g1\", \"committed offset of g1 in orders-0\", \"next offset of c1 in orders-0\", \"generation of g1\", \
-    \"topic late\", \"active controller\", \"violation of any-ack-durable\"";
+    \"consumers of g1 that stop\", \"partitions revoked in g1\", \"topic late\", \"active controller\", \"violation of any-ack-durable\"";
+
+/// The maximum size of a group whose members can be the answer to a question. The answer is stored with one bit per member.
+const MEMBERS_MAX: usize = 64;
 
 pub(in crate::scenario) fn measure(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<Measure> {
     let words: Vec<&str> = item.text()?.split_whitespace().collect();
@@ -44,11 +47,14 @@ pub(in crate::scenario) fn measure(item: &KeyItem<'_>, scope: &NamesInScope) -> 
         ["times", name, "processes", "record", number, "of", at] => {
             Measure::TimesProcessed(readers(item, scope, name)?, partition(at)?, offset(item, number)?)
         }
-        ["owner", "of", at, "in", group] => {
-            let name = scope.group_in(item, group)?;
-            let consumers = scope.members(&name).unwrap_or_default().to_vec();
-            Measure::Owner(partition(at)?, Readers { name, consumers })
-        }
+        ["owner", "of", at, "in", group] => Measure::Owner(partition(at)?, members(item, scope, group)?),
+        ["consumers", "of", group, "that", "stop"] => match members(item, scope, group)? {
+            group if group.consumers.len() > MEMBERS_MAX => {
+                return Err(item.bad(format!("this question supports groups with at most {MEMBERS_MAX} consumers")));
+            }
+            group => Measure::Stopped(group),
+        },
+        ["partitions", "revoked", "in", group] => Measure::Revoked(members(item, scope, group)?),
         ["committed", "offset", "of", group, "in", at] => Measure::Committed(scope.group_in(item, group)?, partition(at)?),
         ["next", "offset", "of", name, "in", at] => Measure::Position(consumer(item, scope, name)?, partition(at)?),
         ["generation", "of", group] => Measure::Generation(scope.group_in(item, group)?),
@@ -89,6 +95,11 @@ fn replica(item: &KeyItem<'_>, scope: &NamesInScope, words: &[&str]) -> Read<Opt
 
 fn offset(item: &KeyItem<'_>, text: &str) -> Read<Offset> {
     text.parse().map(Offset).map_err(|_| item.bad(format!("`{text}` is not an offset: expected a non-negative integer")))
+}
+
+fn members(item: &KeyItem<'_>, scope: &NamesInScope, group: &str) -> Read<Readers> {
+    let name = scope.group_in(item, group)?;
+    Ok(Readers { consumers: scope.members(&name).unwrap_or_default().to_vec(), name })
 }
 
 fn readers(item: &KeyItem<'_>, scope: &NamesInScope, name: &str) -> Read<Readers> {

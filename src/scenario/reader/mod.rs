@@ -14,6 +14,7 @@ pub(super) mod disk_faults;
 pub(super) mod expect;
 pub(super) mod faults;
 pub(super) mod guide;
+pub(super) mod lesson;
 pub(super) mod links;
 pub(super) mod measure;
 pub(super) mod messages;

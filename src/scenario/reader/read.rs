@@ -25,6 +25,7 @@ use crate::scenario::reader::cluster::{cluster, servers, variants};
 use crate::scenario::reader::expect::{RuleTable, expectation, rules};
 use crate::scenario::reader::faults::faults;
 use crate::scenario::reader::guide::{guide, settings_to_try};
+use crate::scenario::reader::lesson::lesson;
 use crate::scenario::reader::pair::ScenarioFile;
 use crate::scenario::reader::pins::choices;
 use crate::scenario::reader::regions::{geography, set_client_racks, set_racks};
@@ -267,8 +268,9 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>) -> Read<Scenario> {
         settings: Vec::new(),
     };
     // The guide is parsed last, so that errors affecting the run are reported first.
-    let (moments, left_out) = guide(root, &scope, !settings.is_empty())?;
-    scenario.guide = moments;
+    lesson(root, &scope, !settings.is_empty())?;
+    let (stops, left_out) = guide(root, &scope, !settings.is_empty())?;
+    scenario.guide = stops.into_iter().map(|(stop, _)| stop).collect();
     scenario.notes.extend(left_out);
     Ok(scenario)
 }

@@ -37,7 +37,7 @@ const FIRST: [&str; 6] = ["name", "id", "at", "after", "topic", "group"];
 const COLUMNS: usize = 120;
 
 /// The keys that only describe or evaluate a run and do not affect its events.
-const COMMENTARY: [&str; 8] = ["story", "fixed-by", "sources", "kind", "expect", "rules", "guide", "services"];
+const COMMENTARY: [&str; 9] = ["story", "fixed-by", "sources", "kind", "expect", "rules", "lesson", "guide", "services"];
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Draft(pub(super) Table);

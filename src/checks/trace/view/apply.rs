@@ -108,7 +108,7 @@ impl View {
             if disk_too {
                 replica.log.clear();
                 (replica.start, replica.end, replica.high_watermark) = (Offset::ZERO, Offset::ZERO, Offset::ZERO);
-                replica.cleaned = None;
+                (replica.cleaned, replica.rolls) = Default::default();
             }
         });
     }

@@ -9,6 +9,7 @@ use super::pages::Pages;
 use super::transactions::TransactionBounds;
 use tribunal_model::event::{Acks, BatchFacts, GroupId, PartitionFacts, ProducerFacts};
 use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, SendId, Step, TopicPartition};
+use tribunal_model::time::Timestamp;
 
 /// The maximum distance, in offsets, to search backward across a compaction gap for the previous record.
 const LOOKED_BACK: u64 = 512;
@@ -61,6 +62,8 @@ pub struct ReplicaView {
     pub trouble: Option<Arc<String>>,
     pub is_deleted: bool,
     pub(super) log: Pages<BatchRecord>,
+    /// The offsets at which the replica has rolled a new segment, in ascending order.
+    pub(super) rolls: Arc<Vec<Offset>>,
 }
 
 /// The role in which a replica acts.
@@ -281,6 +284,7 @@ impl ReplicaView {
             trouble: None,
             is_deleted: false,
             log: Pages::default(),
+            rolls: Arc::default(),
         }
     }
 
@@ -311,6 +315,19 @@ impl ReplicaView {
     pub fn compacted(&self, from: Offset, end: Offset) -> impl Iterator<Item = Offset> {
         let (from, end) = (from.max(self.start), end.min(self.end));
         (from.0..end.0.max(from.0)).map(Offset).filter(|offset| self.log.get(*offset).is_none())
+    }
+
+    /// Returns the start offset and the end offset (exclusive) of each segment. The last segment is the active segment.
+    pub fn segments(&self) -> impl Iterator<Item = (Offset, Offset)> {
+        let rolls = || self.rolls.iter().copied().filter(|base| (self.start.next()..=self.end).contains(base));
+        [self.start].into_iter().chain(rolls()).zip(rolls().chain([self.end]))
+    }
+
+    /// Returns the timestamp that the log stores for a record.
+    #[must_use]
+    pub fn timestamp(&self, offset: Offset) -> Option<Timestamp> {
+        let record = self.log.get(offset)?;
+        Some(record.batch.records.get(record.index)?.timestamp)
     }
 
     /// Returns whether the replica is acting as leader.

@@ -25,9 +25,17 @@ impl View {
                 let end_of = |(start, end): (Offset, Offset)| if start == end { *new } else { end.max(*new) };
                 let advance = |replica: &mut ReplicaView| {
                     replica.log.cut_below(*new);
+                    replica.keep_rolls(|base| base > *new);
                     (replica.start, replica.end) = (*new, end_of((replica.start, replica.end)));
                 };
                 self.change_log(process, *partition, advance, |log| (*new, end_of(log)));
+            }
+            LogFact::SegmentRolled { partition, base } => {
+                let roll = |replica: &mut ReplicaView| {
+                    replica.keep_rolls(|known| known < *base);
+                    Arc::make_mut(&mut replica.rolls).push(*base);
+                };
+                self.change_log(process, *partition, roll, |log| log);
             }
             LogFact::LogRecovered { recovery } => {
                 let recover = |replica: &mut ReplicaView| replica.recover(recovery);
@@ -62,6 +70,7 @@ impl View {
                 let clean = |replica: &mut ReplicaView| {
                     cleaned.dropped.iter().for_each(|(offset, _)| replica.log.remove(*offset));
                     replica.cleaned = replica.cleaned.max(Some(cleaned.end));
+                    replica.keep_rolls(|base| base <= cleaned.base || base >= cleaned.end);
                 };
                 self.change_log(process, cleaned.partition, clean, |log| log);
             }
@@ -202,7 +211,15 @@ impl PartitionView {
 }
 
 impl ReplicaView {
+    /// Forgets the segments whose base offset does not satisfy `is_kept`. The list is copied only if it changes.
+    fn keep_rolls(&mut self, is_kept: impl Fn(Offset) -> bool) {
+        if !self.rolls.iter().all(|base| is_kept(*base)) {
+            Arc::make_mut(&mut self.rolls).retain(|base| is_kept(*base));
+        }
+    }
+
     fn truncate(&mut self, to: Offset, starts_anew: bool) {
+        self.keep_rolls(|base| base <= to && !starts_anew);
         self.log.cut_from(to);
         self.end = to;
         self.cleaned = self.cleaned.map(|cleaned| cleaned.min(to));
@@ -220,6 +237,7 @@ impl ReplicaView {
         }
         (self.start, self.end, self.high_watermark) = (recovery.start, recovery.end, recovery.high_watermark);
         (self.is_deleted, self.is_uncleanable) = (false, false);
+        self.keep_rolls(|base| base <= recovery.end);
     }
 
     fn go_offline(&mut self, why: &Arc<String>) {

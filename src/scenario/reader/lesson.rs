@@ -1,0 +1,78 @@
+//! Parses `[lesson]`, and the keys with which a guide stop selects what the Flow view shows.
+//!
+//! Invariant: like the guide, this table never affects a run and is omitted from the scenario text in a trace.
+
+use crate::scenario::error::{Read, SourceText};
+use crate::scenario::format::document::{KeyItem, ReadTable, parse};
+use crate::scenario::format::shape::{KeySpec, Shape, TableSpec, may};
+use crate::scenario::format::tables::SCENARIO;
+use crate::scenario::parts::lesson_model::{FlowSpec, Layer, LessonSpec};
+use crate::scenario::parts::model::Scenario;
+use crate::scenario::reader::guide::{guide, plain_text};
+use crate::scenario::reader::scope::NamesInScope;
+
+pub(in crate::scenario) const LAYERS: KeySpec =
+    may("layers", Shape::List(&Shape::Words(&Layer::NAMES)), "The layers that the Flow view shows. `base` is always shown.");
+pub(in crate::scenario) const PARTITIONS: KeySpec = may(
+    "partitions",
+    Shape::List(&Shape::Text),
+    "The partitions that the Flow view shows, such as `orders-0`. A topic name selects all partitions of the topic.",
+);
+
+pub(in crate::scenario) const LESSON: TableSpec = TableSpec {
+    title: "[lesson]",
+    doc: "The title of a lesson and what the Flow view shows. A guide stop can select other layers and partitions.",
+    keys: &[
+        may("title", Shape::Text, "A short title for the terminal UI and for lists of lessons."),
+        LAYERS,
+        PARTITIONS,
+        may("next", Shape::Text, "A suggestion that follows the text of the guide's last stop, such as the next lesson."),
+    ],
+};
+
+impl Scenario {
+    /// Returns the scenario's title and what the Flow view shows.
+    ///
+    /// These values are parsed on demand, because only views need them. They were validated when the scenario was read.
+    #[must_use]
+    pub fn lesson(&self) -> LessonSpec {
+        let read = || -> Read<LessonSpec> {
+            let source = SourceText::new(&self.file, &self.text);
+            let document = parse(source)?;
+            let (root, scope) = (ReadTable::open(source, document.get_ref(), document.span(), &SCENARIO)?, NamesInScope::of(self));
+            let stops = guide(&root, &scope, true)?.0.into_iter().map(|(_, flow)| flow).collect();
+            Ok(LessonSpec { stops, ..lesson(&root, &scope, true)? })
+        };
+        read().unwrap_or_default()
+    }
+}
+
+/// Parses `[lesson]`. If `is_changed` is set, `--set` options may have removed a partition, so unknown partitions are ignored.
+pub(in crate::scenario) fn lesson(root: &ReadTable<'_>, scope: &NamesInScope, is_changed: bool) -> Read<LessonSpec> {
+    let Some(item) = root.get("lesson") else { return Ok(LessonSpec::default()) };
+    let table = item.table(&LESSON)?;
+    let (title, next) = (table.or("title", String::new(), plain_text)?, table.or("next", String::new(), plain_text)?);
+    let flow = flow(&table, scope, is_changed)?;
+    table.close();
+    Ok(LessonSpec { title, next, flow, stops: Vec::new() })
+}
+
+/// Parses the keys `layers` and `partitions` of a table.
+pub(in crate::scenario) fn flow(table: &ReadTable<'_>, scope: &NamesInScope, is_changed: bool) -> Read<FlowSpec> {
+    let layers = table.get("layers").map(|item| item.items()?.iter().map(layer).collect::<Read<Vec<_>>>()).transpose()?;
+    let partitions = table.get("partitions").map(|item| {
+        let items = item.items()?;
+        if items.is_empty() {
+            return Err(item.bad("`partitions` must not be empty").help("omit the key to show all partitions"));
+        }
+        let named = items.iter().map(|item| scope.topic_or_partition(item));
+        named.filter(|named| named.is_ok() || !is_changed).collect::<Read<Vec<_>>>()
+    });
+    Ok(FlowSpec { layers, partitions: partitions.transpose()?.filter(|partitions| !partitions.is_empty()) })
+}
+
+fn layer(item: &KeyItem<'_>) -> Read<Layer> {
+    let name = item.text()?;
+    let unknown = || item.bad(format!("unknown layer `{name}`")).help(format!("the layers are {}", Layer::NAMES.join(", ")));
+    Layer::from_name(name).ok_or_else(unknown)
+}
