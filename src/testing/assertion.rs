@@ -9,6 +9,7 @@ use crate::check::CustomCheck;
 use crate::scenario::Scenario;
 use crate::trial::batch::{Batch, Failure, FailureKind, run_seeds};
 use crate::trial::shrink::{Tested, shrink_by};
+use crate::trial::verdict::Verdict;
 use crate::trial::{Outcome, Trial, test_output};
 
 /// The total number of events that shrinking may simulate. Simulating this many events takes a few seconds, even in an unoptimized
@@ -95,14 +96,34 @@ pub(super) struct Subject<'a> {
     pub trace: Option<&'a Record<'a>>,
 }
 
+/// The way in which a test reports its result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mode {
+    /// Returns the first failure as it is. Doubts are ignored, because a generated scenario often tests little.
+    Check,
+    /// Shrinks the first failure. The test also fails if every run has a doubt.
+    Assert,
+    /// Shrinks the first failure and ignores doubts, as the assertions did under their former names.
+    FormerAssert,
+}
+
 impl Subject<'_> {
-    /// Runs the seeds and returns the first failure. If `shrinks` is true, the failing scenario is shrunk first.
+    /// Runs the seeds and returns the first failure.
     #[track_caller]
-    pub fn test(&self, scenario: &Scenario, seeds: Range<u64>, shrinks: bool) -> Result<(), TestFailure> {
+    pub fn test(&self, scenario: &Scenario, seeds: Range<u64>, mode: Mode) -> Result<(), TestFailure> {
         let first = seeds.start;
         let mut batch = (self.judge)(scenario, seeds);
         if batch.seeds == 0 {
             batch.add_untested(first, "seeds", "the seed range is empty");
+        }
+        if mode == Mode::Assert && batch.failed == 0 {
+            let verdict = Verdict::of_batch(&batch);
+            for detail in verdict.doubts.iter().cloned() {
+                batch.add_failure(Failure { seed: first, check: "doubts", detail }, FailureKind::NothingTested);
+            }
+            if !batch.losses.is_empty() {
+                eprintln!("{}", verdict.conclusion());
+            }
         }
         let (seeds, failed) = (batch.seeds, batch.failed);
         let Some((failure, kind)) = batch.failures_with_kinds().next() else { return Ok(()) };
@@ -116,7 +137,7 @@ impl Subject<'_> {
             command: None,
         };
         if kind.is_none_or(FailureKind::can_be_rerun) {
-            let small = (shrinks && !kind.is_some_and(FailureKind::is_error_in_test))
+            let small = (mode != Mode::Check && !kind.is_some_and(FailureKind::is_error_in_test))
                 .then(|| self.small(scenario, failure, kind))
                 .flatten();
             details.is_small = small.is_some();
@@ -196,7 +217,7 @@ const PROMISES: Subject<'static> = Subject { judge: &judge_promises, trace: None
 /// includes a command that replays the failing run.
 #[track_caller]
 pub fn check_seeds(scenario: &Scenario, seeds: Range<u64>) -> Result<(), TestFailure> {
-    PROMISES.test(scenario, seeds, false)
+    PROMISES.test(scenario, seeds, Mode::Check)
 }
 
 /// Like [`check_seeds`], but also runs a custom check.
@@ -212,7 +233,7 @@ pub fn check_seeds_with<C: CustomCheck>(
     check: impl Fn() -> C + Sync,
 ) -> Result<(), TestFailure> {
     let judge = |scenario: &Scenario, seeds: Range<u64>| Trial::of(scenario).with_check(&check).run_seeds(seeds);
-    Subject { judge: &judge, trace: None }.test(scenario, seeds, false)
+    Subject { judge: &judge, trace: None }.test(scenario, seeds, Mode::Check)
 }
 
 /// Runs a scenario with every seed in `seeds` on all cores, and panics with a shrunk scenario if a run fails.
@@ -238,10 +259,10 @@ pub fn check_seeds_with<C: CustomCheck>(
 ///
 /// # Panics
 ///
-/// Panics if [`check_seeds`] would return an error.
+/// Panics if [`check_seeds`] would return an error, or if every run has a [doubt](crate::Verdict::doubts).
 #[track_caller]
 pub fn assert_passed(scenario: &Scenario, seeds: Range<u64>) {
-    pass(PROMISES.test(scenario, seeds, true));
+    pass(PROMISES.test(scenario, seeds, Mode::Assert));
 }
 
 /// Like [`assert_passed`], but also runs a custom check.
@@ -252,7 +273,20 @@ pub fn assert_passed(scenario: &Scenario, seeds: Range<u64>) {
 #[track_caller]
 pub fn assert_passed_with<C: CustomCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
     let judge = |scenario: &Scenario, seeds: Range<u64>| Trial::of(scenario).with_check(&check).run_seeds(seeds);
-    pass(Subject { judge: &judge, trace: None }.test(scenario, seeds, true));
+    pass(Subject { judge: &judge, trace: None }.test(scenario, seeds, Mode::Assert));
+}
+
+#[doc(hidden)]
+#[track_caller]
+pub fn assert_kept(scenario: &Scenario, seeds: Range<u64>) {
+    pass(PROMISES.test(scenario, seeds, Mode::FormerAssert));
+}
+
+#[doc(hidden)]
+#[track_caller]
+pub fn assert_kept_with<C: CustomCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
+    let judge = |scenario: &Scenario, seeds: Range<u64>| Trial::of(scenario).with_check(&check).run_seeds(seeds);
+    pass(Subject { judge: &judge, trace: None }.test(scenario, seeds, Mode::FormerAssert));
 }
 
 /// Panics with the failure report as the entire message. Using `expect` would add a prefix.

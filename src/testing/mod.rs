@@ -66,10 +66,7 @@ mod services;
 pub use assertion::{TestFailure, assert_passed, assert_passed_with, check_seeds, check_seeds_with};
 // Aliases that keep the former names of the assertions working.
 #[doc(hidden)]
-pub use assertion::{
-    TestFailure as NotKept, assert_passed as assert_kept, assert_passed_with as assert_kept_with, check_seeds as kept,
-    check_seeds_with as kept_with,
-};
+pub use assertion::{TestFailure as NotKept, assert_kept, assert_kept_with, check_seeds as kept, check_seeds_with as kept_with};
 pub use clusters::{clusters, scenarios};
 pub use drawn::DrawnScenario;
 pub use faults::{faults_for, faults_of};

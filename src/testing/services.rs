@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::assertion::{Judge, Subject, TestFailure, pass};
+use super::assertion::{Judge, Mode, Subject, TestFailure, pass};
 use crate::check::CustomCheck;
 use crate::scenario::Scenario;
 use crate::service::ServiceTrial;
@@ -17,7 +17,7 @@ impl ServiceTrial {
     #[track_caller]
     pub fn check_seeds(&self, scenario: &Scenario, seeds: Range<u64>) -> Result<(), TestFailure> {
         let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds(scenario, seeds);
-        self.test(scenario, seeds, false, &judge)
+        self.test(scenario, seeds, Mode::Check, &judge)
     }
 
     /// Like [`ServiceTrial::check_seeds`], but also runs a custom check. At least one run must exercise the custom check.
@@ -33,7 +33,7 @@ impl ServiceTrial {
         check: impl Fn() -> C + Sync,
     ) -> Result<(), TestFailure> {
         let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds_with(scenario, seeds, &check);
-        self.test(scenario, seeds, false, &judge)
+        self.test(scenario, seeds, Mode::Check, &judge)
     }
 
     /// Runs the services with every seed in `seeds`, and panics with a shrunk scenario if a run fails.
@@ -43,11 +43,11 @@ impl ServiceTrial {
     ///
     /// # Panics
     ///
-    /// Panics if [`ServiceTrial::check_seeds`] would return an error.
+    /// Panics if [`ServiceTrial::check_seeds`] would return an error, or if every run has a [doubt](crate::Verdict::doubts).
     #[track_caller]
     pub fn assert_passed(&self, scenario: &Scenario, seeds: Range<u64>) {
         let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds(scenario, seeds);
-        pass(self.test(scenario, seeds, true, &judge));
+        pass(self.test(scenario, seeds, Mode::Assert, &judge));
     }
 
     /// Like [`ServiceTrial::assert_passed`], but also runs a custom check.
@@ -58,14 +58,14 @@ impl ServiceTrial {
     #[track_caller]
     pub fn assert_passed_with<C: CustomCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
         let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds_with(scenario, seeds, &check);
-        pass(self.test(scenario, seeds, true, &judge));
+        pass(self.test(scenario, seeds, Mode::Assert, &judge));
     }
 
     #[track_caller]
-    fn test(&self, scenario: &Scenario, seeds: Range<u64>, shrinks: bool, judge: &Judge<'_>) -> Result<(), TestFailure> {
+    fn test(&self, scenario: &Scenario, seeds: Range<u64>, mode: Mode, judge: &Judge<'_>) -> Result<(), TestFailure> {
         // The scenario behaves differently without the service, so the replay command opens a recorded trace.
         let trace = |scenario: &Scenario| self.run(scenario, scenario.seed).outcome;
-        Subject { judge, trace: Some(&trace) }.test(scenario, seeds, shrinks)
+        Subject { judge, trace: Some(&trace) }.test(scenario, seeds, mode)
     }
 }
 
@@ -89,11 +89,13 @@ impl ServiceTrial {
 
     #[track_caller]
     pub fn assert_kept(&self, scenario: &Scenario, seeds: Range<u64>) {
-        self.assert_passed(scenario, seeds);
+        let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds(scenario, seeds);
+        pass(self.test(scenario, seeds, Mode::FormerAssert, &judge));
     }
 
     #[track_caller]
     pub fn assert_kept_with<C: CustomCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
-        self.assert_passed_with(scenario, seeds, check);
+        let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds_with(scenario, seeds, &check);
+        pass(self.test(scenario, seeds, Mode::FormerAssert, &judge));
     }
 }

@@ -80,6 +80,24 @@ fn a_function_whose_name_is_not_the_target_of_the_faults_fails() {
 }
 
 #[test]
+#[should_panic(expected = "every fault ended before the first record")]
+fn an_assertion_fails_if_the_service_has_restarted_before_the_first_record() {
+    let crash = Rule { tables: "[[faults]]\nat = \"1s\"\ncrash = \"packer\"\nrestart-after = \"100ms\"", ..*control() };
+    service("packer", |_| packer(control())).assert_passed(&scenario_of(&crash, Clients::Service), 1..2);
+}
+
+#[test]
+#[should_panic(expected = "a topic that does not exist")]
+fn an_assertion_fails_if_the_service_ignores_failed_writes_to_a_misspelled_topic() {
+    let trial = service("packer", async |_| {
+        let producer: FutureProducer = ClientConfig::new().create()?;
+        tokio::spawn(async move { producer.send(FutureRecord::to("parcles").key("a").payload(""), Wait::ZERO).await.is_ok() });
+        packer(control()).await
+    });
+    trial.assert_passed(&scenario_of(control(), Clients::Service), 1..2);
+}
+
+#[test]
 fn a_panic_in_a_blocking_closure_fails_even_after_the_panic_hook_was_replaced() {
     let trial = service("packer", async |_| {
         drop(tokio::task::spawn_blocking(|| panic!("the disk is full")));

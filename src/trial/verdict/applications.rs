@@ -63,7 +63,8 @@ impl Verdict {
         verdict.add_requirements(requirements, (applications, names, &findings), &allowed);
         verdict.allow(&allowed);
         verdict.add_doubts(doubts::of_applications(scenario, &findings, &account), &allowed, requirements.is_specific());
-        verdict.add_late_faults(evidence.faults, &account);
+        // The requirements describe the records, so they cannot show that a fault was useful.
+        verdict.add_doubts(scenario.map(|it| doubts::of_faults(it, &account.activity)).unwrap_or_default(), &allowed, false);
         verdict.confirm(&findings, &account);
         verdict
     }
@@ -95,6 +96,8 @@ impl Verdict {
         self.failures.iter_mut().for_each(|failure| failure.is_binding = true);
         self.is_unexpected = false;
         let account = applications.summary();
+        self.add_doubts(doubts::of_topics(&account.activity), &allowed, requirements.is_specific());
+        self.add_doubts(doubts::of_faults(scenario, &account.activity), &allowed, false);
         let empty = scenario.topics.iter().filter(|topic| !account.topics_with_records.contains(&topic.name));
         self.not_tested.extend(empty.map(|topic| format!("topic {}, which has no record", topic.name)));
         self.confirm(findings, &account);

@@ -6,8 +6,10 @@
 use super::{Allowance, RunEvidence, Verdict};
 use crate::check::Account;
 use crate::check::account::applications::Findings;
+use crate::check::account::{Activity, SkipCause};
 use crate::event::{FaultIndex, counted};
-use crate::scenario::Scenario;
+use crate::ids::ProcessId;
+use crate::scenario::{ChaosKind, Scenario};
 
 /// A clause that describes a doubt, and the kind of problem that a test can allow to dismiss it.
 pub(super) type Doubt = (Allowance, String);
@@ -28,18 +30,22 @@ impl Verdict {
 /// Returns the doubts about a run of simulated clients.
 pub(super) fn of_run(evidence: &RunEvidence<'_>) -> Vec<Doubt> {
     let RunEvidence { scenario, account, counts, .. } = *evidence;
-    if scenario.chaos.is_some() {
+    let mut doubts = of_faults(scenario, &account.activity);
+    if let Some(chaos) = &scenario.chaos {
         // Random faults are expected to leave work unfinished in some runs.
         let is_random = |fault: &&FaultIndex| **fault >= FaultIndex::FIRST_RANDOM;
         let activity = &account.activity;
-        let is_late =
-            counts.acked > 0 && activity.fired.iter().filter(is_random).all(|fault| activity.after_records.contains(fault));
-        return is_late
-            .then(|| (Allowance::Unused, "no random fault fired before the last record".to_owned()))
-            .into_iter()
-            .collect();
+        if counts.acked > 0 && activity.fired.iter().filter(is_random).all(|fault| activity.after_records.contains(fault)) {
+            doubts.push((Allowance::Unused, "no random fault fired before the last record".to_owned()));
+        }
+        let hits_consumers =
+            |kind: &ChaosKind| matches!(kind, ChaosKind::ClientCrash | ChaosKind::ClientPause | ChaosKind::ClientClose);
+        // In a swarm, each seed omits some clients on purpose.
+        if chaos.kinds.iter().any(hits_consumers) && scenario.consumers.is_empty() && !scenario.is_swarm {
+            doubts.push((Allowance::Unused, "[chaos] lists faults for consumers, but the scenario has no consumer".to_owned()));
+        }
+        return doubts;
     }
-    let mut doubts = Vec::new();
     if counts.acked > 0 && counts.acked < counts.sends.div_ceil(2) {
         doubts.push((Allowance::Idle, format!("only {} of {} were acknowledged", counts.acked, counted(counts.sends, "send"))));
     }
@@ -65,9 +71,46 @@ pub(super) fn of_run(evidence: &RunEvidence<'_>) -> Vec<Doubt> {
     doubts
 }
 
+/// Returns a doubt if no fault could have affected a record. One such fault among others may prepare a later one.
+pub(super) fn of_faults(scenario: &Scenario, activity: &Activity) -> Vec<Doubt> {
+    // In combined mode, a broker without replicas can still be a controller.
+    let is_unused = |victim: &Option<ProcessId>| {
+        matches!(victim, Some(server @ ProcessId::Broker(broker))
+            if !activity.replica_hosts.contains(*broker) && !scenario.cluster.controllers().contains(server))
+    };
+    let doubt = match () {
+        () if activity.fired.is_empty() || activity.active.is_empty() => None,
+        () if activity.fired.is_subset(&activity.before_records) => Some("every fault ended before the first record"),
+        () if activity.victims.values().all(is_unused) => Some("every fault hit a broker that hosts no replica"),
+        () => None,
+    };
+    doubt.map(|doubt| (Allowance::Unused, doubt.to_owned())).into_iter().collect()
+}
+
+/// Returns a doubt if a client kept asking for a topic that was never created, which usually means that its name is misspelled.
+pub(super) fn of_topics(activity: &Activity) -> Vec<Doubt> {
+    let doubt = "a client requested a topic that does not exist (UNKNOWN_TOPIC_OR_PARTITION)";
+    activity.has_unknown_topic.then(|| (Allowance::Idle, doubt.to_owned())).into_iter().collect()
+}
+
 /// Returns the doubts about the records of external applications.
 pub(super) fn of_applications(scenario: Option<&Scenario>, findings: &Findings, account: &Account) -> Vec<Doubt> {
-    let mut doubts = Vec::new();
+    let (activity, mut doubts) = (&account.activity, of_topics(&account.activity));
+    if !activity.fired.is_empty() && !activity.active.is_empty() && activity.fired.is_subset(&activity.after_records) {
+        doubts.push((Allowance::Unused, "every fault fired after the last record".to_owned()));
+    }
+    for service in scenario.iter().flat_map(|scenario| &scenario.services).map(|service| &service.setup) {
+        if !activity.active.is_empty() && !activity.active.contains(&service.process) {
+            doubts.push((Allowance::Idle, format!("no client with client.id={} produced or consumed a record", service.name)));
+        }
+    }
+    for group in account.readers.iter().filter(|reader| reader.is_group && reader.received > 0) {
+        let missed = group.skipped.iter().filter(|skipped| skipped.cause == SkipCause::BeforeStart).map(|skipped| skipped.records);
+        if let missed @ 1.. = missed.sum::<u64>() {
+            doubts
+                .push((Allowance::Skipped, format!("group {} started after the first {}", group.name, counted(missed, "record"))));
+        }
+    }
     let declared = scenario.map(|scenario| scenario.topics.as_slice()).unwrap_or_default();
     if findings.written > 0
         && !declared.is_empty()

@@ -108,8 +108,9 @@ impl Verdict {
             .retain(|failure| if has_diverged { is_divergence(failure) } else { failure.kind != FailureKind::NothingTested });
         self.failures.iter_mut().for_each(|failure| failure.is_binding = has_diverged);
         self.doubts.clear();
-        let lost = super::lost_clause(self.lost_records);
-        self.confirmed = lost.into_iter().chain([confirmed.clone()]).collect();
+        // `tribunal test` fails for any lost record, so the replay of such a session must not read as a pass.
+        self.is_unexpected |= self.lost_records > 0;
+        self.confirmed = vec![confirmed.clone()];
         self.why_not_binding = confirmed;
         self
     }

@@ -93,7 +93,8 @@ impl Verdict {
         verdict.allow(&allowed);
         // The rules for applications cover the records of services.
         if scenario.services.is_empty() && !matches!(evidence.services, ServiceCode::Provided([_, ..])) {
-            let is_specific = !(stated.violated.is_empty() && stated.holds.is_empty() && stated.counts.is_empty());
+            // A check in `holds` is satisfied by a single record, so it does not say how much of the workload must succeed.
+            let is_specific = !(stated.violated.is_empty() && stated.counts.is_empty());
             verdict.add_doubts(doubts::of_run(evidence), &allowed, is_specific);
         }
         verdict.add_late_faults(&scenario.faults, account);

@@ -3,9 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal_model::event::{ClientFact, Event, Fact, FaultFact, FaultIndex, GroupFact, NetworkFact, WorldFact};
-use tribunal_model::ids::{ProcessId, Step};
-use tribunal_model::time::Instant;
+use tribunal_model::error::ErrorCode;
+use tribunal_model::event::{
+    ApiKey, ClientFact, ControllerFact, Event, Fact, FaultFact, FaultIndex, GroupFact, NetworkFact, WorldFact, is_internal,
+};
+use tribunal_model::ids::{BrokerSet, ProcessId, Step};
+use tribunal_model::time::{Duration, Instant};
+
+/// The time after the creation of a topic during which a broker may still report the topic as unknown.
+const PROPAGATION: Duration = Duration::from_secs(1);
 
 /// A client process that terminated because of an error.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +29,14 @@ pub struct Activity {
     pub fired: BTreeSet<FaultIndex>,
     /// The faults after which no record was sent, acknowledged or received.
     pub after_records: BTreeSet<FaultIndex>,
+    /// The faults that ended before the first record was sent or received.
+    pub before_records: BTreeSet<FaultIndex>,
+    /// The process that each fault hit, unless the fault hit several processes or a link.
+    pub victims: BTreeMap<FaultIndex, Option<ProcessId>>,
+    /// The brokers that have hosted a replica of any topic.
+    pub replica_hosts: BrokerSet,
+    /// Whether a client requested the metadata of an unknown topic well after the last topic had been created.
+    pub has_unknown_topic: bool,
     /// The faults whose target matched no process, each with the step at which it was due.
     pub missed: BTreeMap<FaultIndex, Step>,
     /// The faults that dropped, delayed or rejected a message.
@@ -36,12 +50,16 @@ pub struct Activity {
     /// The number of records that brokers returned to external consumers.
     pub fetched_records: u64,
     pub halts: Vec<ClientHalt>,
+    has_records: bool,
+    /// The time at which the last topic was created, or the end of time if a topic was deleted.
+    topics_changed: Instant,
 }
 
 impl Activity {
     /// Notes that a record was sent, or that the client `active` received a record or an acknowledgment.
     fn note_record(&mut self, active: Option<ProcessId>) {
         self.active.extend(active);
+        self.has_records = true;
         if !self.after_records.is_empty() {
             self.after_records.clear();
         }
@@ -63,9 +81,24 @@ impl Activity {
             {
                 self.groups.insert(group.as_str().to_owned());
             }
-            Fact::Fault(FaultFact::FaultStruck { fault, .. }) => {
+            Fact::Fault(FaultFact::FaultStruck { fault, target }) => {
+                self.victims.entry(*fault).and_modify(|known| *known = known.filter(|_| *known == *target)).or_insert(*target);
+                self.before_records.remove(fault);
                 self.fired.insert(*fault);
                 self.after_records.insert(*fault);
+            }
+            Fact::Fault(FaultFact::FaultHealed { fault, .. }) if !self.has_records => _ = self.before_records.insert(*fault),
+            Fact::Controller(ControllerFact::PartitionChanged { now, .. }) => {
+                self.replica_hosts = self.replica_hosts.union(now.replica_set());
+            }
+            Fact::Controller(ControllerFact::TopicCreated { topic }) if !is_internal(&topic.name) => {
+                (self.has_unknown_topic, self.topics_changed) = (false, self.topics_changed.max(event.at));
+            }
+            Fact::Controller(ControllerFact::TopicDeleted { .. }) => self.topics_changed = Instant(u64::MAX),
+            Fact::Network(NetworkFact::MessageSent { message, .. })
+                if message.error == Some(ErrorCode::UnknownTopicOrPartition) =>
+            {
+                self.has_unknown_topic |= message.api == ApiKey::Metadata && event.at.since(self.topics_changed) > PROPAGATION;
             }
             Fact::Fault(FaultFact::FaultMissed { fault }) => _ = self.missed.insert(*fault, event.step),
             Fact::Network(NetworkFact::ConnectionOpened { .. }) if matches!(process, ProcessId::Client(_)) => {

@@ -106,6 +106,18 @@ fn a_run_that_tests_less_than_intended_has_no_verdict() {
                 .to_owned(),
             "no random fault fired before the last record",
         ),
+        (consumer("pattern = \"oders\"") + "\nexpect = { holds = [\"acks-all-durable\"] }", "no consumer read orders"),
+        (
+            "chaos = { from = \"1s\", until = \"3s\", every = \"300ms\", lasts = [\"100ms\", \"1s\"], kinds = [\"cut\"] }"
+                .to_owned(),
+            "every fault ended before the first record",
+        ),
+        (
+            "chaos = { from = \"5s\", until = \"9s\", every = \"300ms\", lasts = [\"100ms\", \"1s\"], \
+             kinds = [\"client-crash\", \"clock-drift\"] }"
+                .to_owned(),
+            "the scenario has no consumer",
+        ),
     ];
     assert!(run(&format!("{base}{}", consumer("topics = [\"orders\"]"))).ends_with("PASSED: report violated no check."));
     for (tables, doubt) in cases {
@@ -117,4 +129,21 @@ fn a_run_that_tests_less_than_intended_has_no_verdict() {
             );
         }
     }
+}
+
+#[test]
+fn a_fault_on_a_broker_without_replicas_is_a_doubt() {
+    let scenario = |broker: &str| {
+        format!(
+            r#"
+duration = "12s"
+cluster = {{ brokers = 3 }}
+topics = [{{ name = "orders", assignment = [[1, 2]] }}]
+producers = [{{ id = "shop", topic = "orders", load = {{ from = "5s", until = "10s", rate = 4 }} }}]
+faults = [{{ at = "9s", shutdown = "{broker}", restart-after = "1s" }}]
+"#
+        )
+    };
+    assert!(run(&scenario("b3")).ends_with("NO VERDICT: nothing failed, but every fault hit a broker that hosts no replica."));
+    assert!(run(&scenario("b2")).ends_with("PASSED: report violated no check."));
 }
