@@ -282,6 +282,22 @@ async function openLink() {
   frame.focus();
 }
 
+/** Each thumbnail is a frame of a real run, so only the visible ones are computed, one at a time. */
+let lastThumbnail = Promise.resolve();
+const thumbnails = new IntersectionObserver((entries) => {
+  for (const { target, isIntersecting } of entries) {
+    target.dataset.visible = isIntersecting;
+    if (isIntersecting) lastThumbnail = lastThumbnail.then(() => loadThumbnail(target)).catch(() => {});
+  }
+});
+
+async function loadThumbnail(image) {
+  if (image.src || image.dataset.visible !== "true" || list.hidden) return;
+  const { text: svg } = await engine.ask({ do: "thumbnail", name: image.dataset.name });
+  thumbnails.unobserve(image);
+  if (svg) image.src = `data:image/svg+xml,${encodeURIComponent(svg)}`;
+}
+
 async function showStories(keepsMessage) {
   const message = $("message").textContent;
   const { stories } = await ask({ do: "stories" });
@@ -289,12 +305,15 @@ async function showStories(keepsMessage) {
   if (stories && !list.children.length) {
     for (const group of stories) {
       const items = group.stories.map((listed) => {
-        const { name, story, producers } = listed;
-        // A lesson begins as a picture; of the others it would show too little.
-        const hasPicture = group === stories[0] && producers > 0;
-        const links = hasPicture ? [[`${PICTURE}/${name}`, name], [name, "step by step"]] : [[name, name]];
+        const { name, title, story } = listed;
+        // A lesson begins as an animation.
+        const links = title ? [[`${PICTURE}/${name}`, title], [name, "step by step"]] : [[name, name], [`${PICTURE}/${name}`, "animation"]];
         const anchors = links.map(([link, words]) => element("a", { href: `#${link}` }, words));
-        return element("li", {}, sketch(listed), element("div", {}, ...anchors, element("p", {}, story)));
+        const image = element("img", { alt: "" });
+        image.dataset.name = name;
+        thumbnails.observe(image);
+        const about = element("p", {}, title ? `${name}: ${story}` : story);
+        return element("li", {}, element("a", { href: `#${links[0][0]}`, tabIndex: -1, ariaHidden: true }, image), element("div", {}, ...anchors, about));
       });
       list.append(element("h2", {}, group.name), element("p", {}, group.about), element("ul", {}, ...items));
     }

@@ -169,7 +169,13 @@ function drawChoices() {
   $("rules").hidden = !choice.story || !rules.length;
   $("rule").replaceChildren(...["no changes", ...rules].map((name, index) => new Option(name, index, false, index === (choice.rule ?? 0))));
   $("both").checked = choice.both;
-  $("topics").hidden = topics.length < 2;
+  const isFlow = Boolean(choice.story) && !choice.follow && !choice.topic;
+  $(PICTURE).classList.toggle("flow", isFlow);
+  $("one-record").hidden = !choice.story || !topics.length;
+  $("one-record").textContent = isFlow ? "Follow one record" : "Show all partitions";
+  $("one-record").onclick = () => choose(isFlow ? { follow: picture.followed + 1 } : { follow: null, topic: null });
+  $("hint-text").textContent = `Click a broker to crash it${isFlow ? " or a link to cut it" : ", a link to cut it, or a record to follow it"}.`;
+  $("topics").hidden = isFlow || topics.length < 2;
   $("topic").replaceChildren(...topics.map((name) => new Option(name, name, false, name === topic)));
   const last = choice.strikes.at(-1);
   $("undo").hidden = !last;
@@ -319,18 +325,4 @@ function beginPicture() {
     event.preventDefault();
     act();
   });
-}
-
-/** A small picture for the list of stories: who takes part, and the kinds of its faults. */
-function sketch({ producers, brokers, consumers, faults }) {
-  const box = (name, x, y, width, height) => shape("rect", { class: name, x, y, width, height, rx: 2 });
-  const places = (count) => Array.from({ length: Math.min(count, 3) }, (_, index) => 23 + 14 * index - 7 * Math.min(count, 3) + 2);
-  const clients = (count, x, side) => places(count).flatMap((y) => [shape("path", { d: `M${x + 7} ${y + 5}L${side} 23` }), box("client", x, y, 14, 10)]);
-  const columns = Math.min(Math.ceil(brokers / 3), 2);
-  const machines = Array.from({ length: columns }, (_, column) => places(brokers - 3 * column).flatMap((y) => {
-    const x = 49 - 11 * columns + 22 * column;
-    return [box("client", x, y, 20, 10), ...(producers ? [box("record", x + 2, y + 2, 6, 6)] : [])];
-  }));
-  return shape("svg", { viewBox: "0 0 96 58", "aria-hidden": true }, ...clients(producers, 1, 24), ...clients(consumers, 81, 72),
-    box("kafka", 24, 1, 48, 44), ...machines.flat(), shape("text", { x: 48, y: 56 }, faults.slice(0, 2).join(", ")));
 }

@@ -1,6 +1,7 @@
 //! The parts of the `tribunal` binary that other programs and tests can use.
 //!
 //! * [`screen`] contains the model, messages, key bindings and event loop of the terminal UI.
+//! * [`flow`] computes the diagram of producers, partitions and consumers that the terminal and the animations draw.
 //! * [`panes`] contains the pure functions that draw the model into a buffer.
 //! * [`narrate`](mod@narrate) prints a run as plain text and reads the answers to its questions from an input stream.
 //! * [`prompt`] is the shell, which controls a simulated cluster with text commands.
@@ -17,6 +18,7 @@ pub mod dump;
 pub mod export;
 #[doc(hidden)]
 pub mod files;
+pub mod flow;
 pub mod learn;
 mod markup;
 pub mod narrate;

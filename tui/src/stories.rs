@@ -1,5 +1,8 @@
 //! Groups the embedded scenarios by category for the scenario picker and the web page.
 
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
 use tribunal::config::nearest;
 use tribunal::scenario::{self, CHAOS, LESSONS, MUSEUM, Scenario, USE_CASES};
 
@@ -43,6 +46,19 @@ pub fn groups() -> Vec<StoryGroup> {
 
 fn story(name: &str, text: &str) -> String {
     Scenario::read(text, name).map(|scenario| scenario.story).unwrap_or_default()
+}
+
+/// Returns the line that describes a built-in scenario in a list: the lesson's title, if it has one, and the first sentence of its
+/// description.
+#[must_use]
+pub fn summary(choice: &Choice) -> String {
+    static TITLES: LazyLock<BTreeMap<&str, String>> = LazyLock::new(|| {
+        LESSONS.iter().filter_map(|(name, text)| Some((*name, Scenario::read(text, name).ok()?.lesson().title))).collect()
+    });
+    match TITLES.get(choice.name.as_str()).filter(|title| !title.is_empty()) {
+        Some(title) => format!("{title}: {}", first_sentence(&choice.story)),
+        None => first_sentence(&choice.story).to_owned(),
+    }
 }
 
 /// Returns the first sentence of a string.

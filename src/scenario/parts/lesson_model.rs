@@ -10,6 +10,8 @@ pub struct LessonSpec {
     pub title: String,
     /// The suggestion that follows the text of the guide's last stop, or an empty string.
     pub next: String,
+    /// Whether the animation follows one record instead of showing the Flow view.
+    pub follows_record: bool,
     /// What the Flow view shows unless a guide stop selects something else.
     pub flow: FlowSpec,
     /// The selection of each guide stop, in the order of [`Scenario::guide`](crate::Scenario::guide). A selection applies until the

@@ -26,6 +26,7 @@ pub(in crate::scenario) const LESSON: TableSpec = TableSpec {
         may("title", Shape::Text, "A short title for the terminal UI and for lists of lessons."),
         LAYERS,
         PARTITIONS,
+        may("follow-record", Shape::Truth, "Whether the animation follows one record instead of showing the Flow view."),
         may("next", Shape::Text, "A suggestion that follows the text of the guide's last stop, such as the next lesson."),
     ],
 };
@@ -53,8 +54,9 @@ pub(in crate::scenario) fn lesson(root: &ReadTable<'_>, scope: &NamesInScope, is
     let table = item.table(&LESSON)?;
     let (title, next) = (table.or("title", String::new(), plain_text)?, table.or("next", String::new(), plain_text)?);
     let flow = flow(&table, scope, is_changed)?;
+    let follows_record = table.or("follow-record", false, KeyItem::truth)?;
     table.close();
-    Ok(LessonSpec { title, next, flow, stops: Vec::new() })
+    Ok(LessonSpec { title, next, follows_record, flow, stops: Vec::new() })
 }
 
 /// Parses the keys `layers` and `partitions` of a table.

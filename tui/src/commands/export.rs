@@ -11,7 +11,7 @@ use tribunal::ids::{Offset, Step};
 use tribunal::time::{Duration, Instant};
 use tribunal_tui::export::{Format, Shot, cast, moving, perfetto, time_of};
 use tribunal_tui::files::{self, CommandPaths, OutputKind};
-use tribunal_tui::scene::{Focus, NoScene, Scene, SceneForm, Wanted};
+use tribunal_tui::scene::{FlowRun, Focus, NoScene, Scene, SceneForm, Wanted};
 use tribunal_tui::screen::{self, Look, Model, ViewKind};
 
 use super::ExitVerdict;
@@ -30,12 +30,11 @@ pub(crate) struct Export {
     /// The output format.
     #[arg(long, value_enum, default_value_t = ExportForm::Cast)]
     format: ExportForm,
-    /// Export an animation for a general audience instead of the terminal UI. Records move between a shop, the brokers and a
-    /// warehouse, and each step has a caption. The animation follows a record that is lost, aborted, skipped, duplicated or slow.
-    /// If the run has no such record, the animation follows one of the first records.
+    /// Export the Flow view as an animated SVG image instead of the terminal UI. Records move from the producers through the
+    /// partitions to the consumers, and each step has a caption.
     #[arg(long, conflicts_with_all = ["format", "from", "to", "only", "seconds", "view", "size", "ascii", "color"])]
     scene: bool,
-    /// The record that the animation follows, such as `orders-0@1`.
+    /// Animate the way of one record, such as `orders-0@1`, between a producer, three brokers and the consumers.
     #[arg(long, value_name = "TOPIC-N@OFFSET", requires = "scene")]
     record: Option<String>,
     /// The step (`412`) or time (`1.204s`) at which to start. Defaults to just before the first record or fault.
@@ -179,6 +178,13 @@ impl Export {
             }
         };
         let chosen = model.shown().and_then(|shown| shown.id).filter(|_| self.partition.is_some() || named.is_some());
+        if let Some(scenario) =
+            recording.scenario.as_deref().filter(|scenario| named.is_none() && !scenario.lesson().follows_record)
+        {
+            let is_as_written = source::without_additions(&self.options).is_none() && scenario.settings.is_empty();
+            let run = FlowRun { trace: &recording.trace, scenario, is_as_written, selected: chosen };
+            return self.write(&Scene::of_flows(&[run], SceneForm::File).pop().map(|scene| scene.svg).unwrap_or_default());
+        }
         let wanted = match (chosen, named) {
             (Some(partition), Some(offset)) => Wanted::Record(partition, offset),
             (Some(partition), None) => Wanted::Partition(partition),
@@ -233,7 +239,8 @@ fn beats(model: &Model, from: Step, to: Step) -> Result<Vec<Step>, Problem> {
     if from > to {
         return Err(Problem::new(format!("the recording would end at step {}, before it begins at step {}", to.0, from.0)));
     }
-    let all = &model.recording.beats;
+    let of_flow = model.steps_through_flow().then(|| model.flow().steps().iter().map(|it| it.step).collect::<Vec<_>>());
+    let all = of_flow.as_ref().unwrap_or(&model.recording.beats);
     let (first, end) = (all.partition_point(|beat| *beat < from), all.partition_point(|beat| *beat <= to));
     let beats = all.get(first..end).unwrap_or_default();
     if beats.is_empty() {

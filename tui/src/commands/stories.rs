@@ -3,7 +3,7 @@
 use std::io::IsTerminal as _;
 
 use tribunal_tui::screen::chooser::choose as choose_story;
-use tribunal_tui::stories::{DOOR, first_sentence, groups};
+use tribunal_tui::stories::{DOOR, groups, summary};
 
 use super::problem::Problem;
 use super::watch::{self, Watch};
@@ -32,7 +32,7 @@ pub(crate) fn browse() -> Result<ExitVerdict, Problem> {
     for group in groups() {
         output::line(&format!("\n{}: {}", group.name, group.about))?;
         for choice in group.choices {
-            output::line(&format!("  {:<28} {}", choice.name, first_sentence(&choice.story)))?;
+            output::line(&format!("  {:<28} {}", choice.name, summary(choice)))?;
         }
     }
     output::line("")?;

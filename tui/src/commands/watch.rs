@@ -53,7 +53,7 @@ pub(crate) struct Watch {
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct FrameOptions {
     /// The step (`412`) or time (`1.284s`) to show first. By default, the UI opens at the first record or just before the first
-    /// problem, and a snapshot shows the start of the run.
+    /// problem. A snapshot of any view except `flow` shows the start of the run.
     #[arg(long, value_name = "STEP|TIME")]
     pub(crate) at: Option<String>,
     /// The view to show.
@@ -149,6 +149,7 @@ impl Watch {
         let name = format!("{}.toml", recorded.scenario.name);
         let mut model = Model::new(Arc::new(recording(recorded).shown_by(format!("tribunal watch {name}"))));
         last.into_iter().for_each(|step| model.move_to(step));
+        model.shows = ViewKind::default();
         let watch = Self::of("");
         if std::io::stdout().is_terminal() && std::io::stdin().is_terminal() {
             // The command that the frame displays works only after the session has been saved to this file.
@@ -179,8 +180,8 @@ impl Watch {
             // The model is already positioned at the first step of the followed record's history, or at the first difference
             // between the two compared runs.
             None if model.followed.is_some() || model.fork.is_some() => {}
-            // A snapshot shows the start of the run unless `--at` is given.
-            None if self.snapshot.is_some() => {}
+            // A snapshot of any view except Flow shows the start of the run unless `--at` is given.
+            None if self.snapshot.is_some() && model.shows != ViewKind::Flow => {}
             None => {
                 model.move_to_opening();
                 model.open_at_first_record();

@@ -74,6 +74,8 @@ pub enum PageRequest {
     Course { about: CourseRequest },
     /// Fetches the animation for the user's choices.
     Picture { about: PictureRequest },
+    /// Fetches the thumbnail of an embedded scenario, as SVG text.
+    Thumbnail { name: String },
 }
 
 #[derive(Clone, Debug, Default, Serialize)]
@@ -82,7 +84,7 @@ pub struct PageReply {
     pub shown: Option<ShownFrame>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stories: Option<Vec<StoryList>>,
-    /// The text of the scenario.
+    /// The text of the scenario, or the SVG text of a thumbnail.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
     /// Text to copy to the clipboard.
@@ -144,10 +146,12 @@ pub struct StoryList {
     pub stories: Vec<ListedStory>,
 }
 
-/// A scenario with the data for its thumbnail.
+/// A scenario in the list.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct ListedStory {
     pub name: String,
+    /// The lesson's title, or an empty string.
+    pub title: String,
     pub story: String,
     pub producers: usize,
     pub brokers: u16,
@@ -260,6 +264,8 @@ impl Page {
                 }
                 return reply;
             }
+            // A scenario without a thumbnail is still listed, so a failure is not reported.
+            PageRequest::Thumbnail { name } => return PageReply { text: picture::thumbnail(&name).ok(), ..reply },
             PageRequest::Open { link } => self.open(&link),
             PageRequest::Run { text } => self.run(text),
             PageRequest::Size { columns, rows } => {
@@ -465,7 +471,14 @@ fn listed(choice: Choice) -> ListedStory {
     let others = [(!scenario.clocks.is_empty()).then_some("clock"), scenario.chaos.as_ref().map(|_| "chaos")];
     let faults: BTreeSet<&str> = scenario.faults.iter().map(word).chain(others).flatten().collect();
     let (producers, consumers) = (scenario.producers.len(), scenario.consumers.len());
-    ListedStory { producers, brokers: scenario.cluster.brokers, consumers, faults: faults.into_iter().collect(), ..listed }
+    ListedStory {
+        title: scenario.lesson().title,
+        producers,
+        brokers: scenario.cluster.brokers,
+        consumers,
+        faults: faults.into_iter().collect(),
+        ..listed
+    }
 }
 
 /// Converts a browser's key name to a [`PressedKey`]. Returns `None` if the key is not supported.

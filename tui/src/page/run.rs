@@ -105,15 +105,17 @@ fn record(scenario: Scenario, seed: Option<u64>) -> Result<Recording, PageError>
 
 /// Moves to the frame that a link selects.
 fn show(model: &mut Model, link: &FrameLink) -> Result<(), PageError> {
-    // Compute the default start position even if the link selects another step, because the UI needs to know that position. A
-    // comparison of two runs is already at its default start position, which is the first difference.
-    if model.fork.is_none() {
-        model.move_to_opening();
-    }
     if let Some(name) = link.get("view") {
         let view = ViewKind::ALL.into_iter().find(|view| view.option() == name);
         let names = || ViewKind::ALL.map(ViewKind::option).join(", ");
         model.shows = view.ok_or_else(|| format!("there is no view `{name}`; expected one of: {}", names()))?;
+    } else if model.fork.is_none() {
+        model.shows = ViewKind::default();
+    }
+    // Compute the default start position even if the link selects another step, because the UI needs to know that position. A
+    // comparison of two runs is already at its default start position, which is the first difference.
+    if model.fork.is_none() {
+        model.move_to_opening();
     }
     if let Some(name) = link.get("partition") {
         let index = model.recording.partitions.iter().position(|partition| partition.name == name);

@@ -39,6 +39,10 @@ pub fn narration(model: &Model) -> String {
         sentences.extend(guide(model));
         return sentences.join(" ");
     }
+    if let Some(caption) = crate::panes::flow::caption(model) {
+        sentences.push(caption);
+        return sentences.join(" ");
+    }
     let recording = &model.recording;
     if let Some(event) = recording.trace.event(model.cursor()) {
         let process = match event.process {

@@ -7,6 +7,7 @@
 
 pub mod cluster;
 pub mod events;
+pub mod flow;
 pub mod futures;
 pub mod groups;
 pub mod guide;
@@ -55,10 +56,11 @@ macro_rules! views {
     };
 }
 
-// The order determines the number keys: `1` selects the first view.
+// The order determines the number keys: `0` selects the first view.
 views! {
+    #[default] Flow: flow::FlowView,
     Cluster: cluster::ClusterView,
-    #[default] Logs: lanes::LogsView,
+    Logs: lanes::LogsView,
     Messages: messages::MessagesView,
     Groups: groups::GroupsView,
     Story: text::StoryView,
@@ -74,6 +76,7 @@ pub fn areas(model: &Model, area: Rect) -> Option<Areas> {
         rows: rows(view.preferred_rows(model, i32::from(body))),
         minimum: rows(view.minimum_rows(model)),
     })?;
+    flow::make_room(model, &mut areas, area.height);
     guide::make_room(model, &mut areas);
     timeline::make_room(model, &mut areas);
     Some(areas)
@@ -96,7 +99,10 @@ pub fn draw(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&Tar
     pane(areas.story, &|pane| match &model.followed {
         Some(followed) => life::draw(model, followed, pane),
         None if guide::is_shown(model) => guide::draw(model, pane),
-        None => story::draw(model, pane),
+        None => match flow::caption(model) {
+            Some(caption) => flow::draw_caption(model, &caption, pane),
+            None => story::draw(model, pane),
+        },
     });
     pane(areas.timeline, &|pane| timeline::draw(model, areas.title.height > 1, pane));
     pane(help::footer_area(model, areas.keys), &|pane| help::footer(model, pane));

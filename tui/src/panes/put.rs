@@ -30,6 +30,12 @@ impl<'a> Pane<'a> {
         Self { targets, ..self }
     }
 
+    /// Returns whether the caller needs the click targets.
+    #[must_use]
+    pub fn collects_targets(&self) -> bool {
+        self.targets.is_some()
+    }
+
     /// Registers a click target for a rectangle in the pane.
     pub fn target(&mut self, x: i32, y: i32, width: i32, height: i32, target: ClickTarget) {
         let Some(targets) = self.targets else { return };

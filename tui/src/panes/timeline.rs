@@ -26,7 +26,10 @@ pub fn draw(model: &Model, has_command: bool, pane: &mut Pane<'_>) {
     let beats = &model.recording.beats;
     let beat = beats.partition_point(|beat| *beat <= model.cursor());
     let (step, last) = (model.cursor().0, model.recording.last().0);
-    let beats = format!("key event {beat}/{}", beats.len());
+    let beats = match model.steps_through_flow().then(|| model.flow().steps()) {
+        Some(steps) => format!("{} of {}", steps.partition_point(|it| it.step <= model.cursor()), steps.len()),
+        None => format!("key event {beat}/{}", beats.len()),
+    };
     let counts = format!("step {step}/{last} · {beats} · {playing} {}", speed_words(model.speed));
     let command = title::for_timeline(model, pane.width(), has_command);
     match (model.recording.violation_by(model.cursor()), command) {

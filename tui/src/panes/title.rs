@@ -20,9 +20,14 @@ enum CommandRow {
     OwnRows,
 }
 
+/// Returns the lesson's title, which the Flow view shows instead of the command.
+fn title(model: &Model) -> Option<&str> {
+    (model.shows == ViewKind::Flow).then(|| model.flow().title()).filter(|title| !title.is_empty())
+}
+
 fn command_row(model: &Model, columns: i32) -> CommandRow {
     let command = width(&model.command());
-    if command <= columns - tabs_width(model, columns) - 3 {
+    if command <= columns - tabs_width(model, columns) - 3 && title(model).is_none() {
         CommandRow::BesideTabs
     } else if command <= columns - BESIDE_COMMAND {
         CommandRow::Timeline
@@ -58,7 +63,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     if command_row(model, pane.width()) == CommandRow::BesideTabs {
         pane.put_within(1, 0, x - 2, &model.command(), strong);
     } else {
-        pane.put_within(1, 0, x - 2, model.recording.scenario_name(), strong);
+        pane.put_within(1, 0, x - 2, title(model).unwrap_or(model.recording.scenario_name()), strong);
         let rows = pane.height() - 1;
         pane.prose(1, 1, rows, &model.command(), theme::text().bg(theme::BAR));
     }
@@ -87,19 +92,20 @@ fn tabs_width(model: &Model, columns: i32) -> i32 {
     tabs(model, columns).iter().map(|(words, _)| width(words)).sum()
 }
 
-/// Returns the tab labels, each with a number key and a view name. On a very narrow screen, only the active tab shows its name.
+/// Returns the tab labels, each with a number key and a view name. On a narrow screen, the last tabs show only their number unless
+/// they are active.
 fn tabs(model: &Model, columns: i32) -> Vec<(String, bool)> {
-    let tabs = |has_name: fn(bool) -> bool| -> Vec<(String, bool)> {
-        let tab = |shows: ViewKind| {
+    let tabs = |named: usize| -> Vec<(String, bool)> {
+        let tab = |(index, shows): (usize, ViewKind)| {
             let is_shown = shows == model.shows;
             let name = shows.name();
-            let name = if has_name(is_shown) { &name } else { name.get(..1).unwrap_or_default() };
+            let name = if is_shown || index < named { &name } else { name.get(..1).unwrap_or_default() };
             (if is_shown { format!("[{name}]") } else { format!(" {name} ") }, is_shown)
         };
-        ViewKind::ALL.into_iter().map(tab).collect()
+        ViewKind::ALL.into_iter().enumerate().map(tab).collect()
     };
-    let named = tabs(|_| true);
-    let taken: i32 = named.iter().map(|(words, _)| width(words)).sum();
     // Leave some columns for the name of the run.
-    if taken + 12 <= columns { named } else { tabs(|is_shown| is_shown) }
+    let room = columns - 3 - width(title(model).unwrap_or(model.recording.scenario_name())).clamp(9, 40);
+    let fits = |tabs: &Vec<(String, bool)>| tabs.iter().map(|(words, _)| width(words)).sum::<i32>() <= room;
+    (1..=ViewKind::ALL.len()).rev().map(tabs).find(fits).unwrap_or_else(|| tabs(0))
 }

@@ -95,7 +95,7 @@ impl ViewKind {
     /// Returns the view's number key and name, such as `2 Logs`.
     #[must_use]
     pub fn name(self) -> String {
-        format!("{} {}", self.index() + 1, self.view().text().name)
+        format!("{} {}", self.index(), self.view().text().name)
     }
 
     /// Returns the view's name on the command line.

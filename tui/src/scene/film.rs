@@ -1,22 +1,18 @@
-//! Renders the animation as one SVG file without scripts. Each element has CSS keyframes that move, scale and fade it.
+//! Draws the animation that follows one record.
 //!
-//! The keyframes are computed from the [`Plan`]. If animation is disabled, for example because the user prefers reduced motion, the
-//! file shows the final frame.
+//! The keyframes are computed from the [`Plan`].
 
 use std::fmt::Write as _;
 
 use tribunal::trace::narration::caption::{Actor, Badge};
 
 use super::cast::Cast;
+use super::keyframes::{FADE, Key, Piece, Sheet, card, fitted, path, text, with_head};
 use super::moment::{FLIGHT, Flying, Node, Seen, Spot};
 use super::places::{Places, Point};
 use super::plan::{Flight, Plan, Span};
 use super::targets::links;
-use crate::markup;
 
-/// The time for which the final frame is held before the animation loops, in milliseconds.
-const HOLD: i64 = 3_000;
-const FADE: i64 = 250;
 /// The space that a standalone SVG file reserves for the caption above the drawing and for the note about omitted details below it.
 const ABOVE: i64 = 60;
 const BELOW: i64 = 26;
@@ -24,25 +20,6 @@ const BELOW: i64 = 26;
 const FALL: (i64, i64) = (650, 46);
 /// The size of a moving record, as a percentage of its normal size.
 const GROWN: i64 = 125;
-/// The number of keyframe intervals used to approximate an ease-in-out movement.
-const PARTS: i64 = 12;
-
-/// A keyframe, which holds an element's position, size and opacity at one time. Size and opacity are percentages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Key {
-    at: i64,
-    place: Point,
-    size: i64,
-    opacity: i64,
-}
-
-/// An element of the drawing. Elements in higher layers cover elements in lower layers.
-struct Piece {
-    layer: usize,
-    svg: String,
-    keys: Vec<Key>,
-}
-
 struct Film<'a> {
     places: &'a Places,
     plan: &'a Plan,
@@ -291,77 +268,28 @@ impl Film<'_> {
             }
             Flying::Star => (STAR.to_owned(), 190),
         };
-        let mut keys = vec![Key { at: at - 1, place: self.places.point(from), size: 100, opacity: 0 }];
-        for part in 0..=PARTS {
-            // A lost message travels along the link for two thirds of the flight time and then drops downward.
-            let done = if is_lost { (part * 3 / 2).min(PARTS) } else { part };
-            let is_inside = part > 0 && part < PARTS;
-            let falls = is_lost && part * 3 > PARTS * 2;
-            let (x, y) = along(&way, eased(done));
-            let place = if falls { (x, y + 30 * (part * 3 - PARTS * 2) / PARTS) } else { (x, y) };
-            let opacity = if falls { (PARTS - part) * 300 / PARTS } else { 100 };
-            keys.push(Key { at: at + FLIGHT * part / PARTS, place, size: if is_inside { grown } else { 100 }, opacity });
-        }
-        // Keep the moving element visible until the static element at its destination has faded in.
-        keys.extend(keys.last().copied().map(|last| Key { at: at + FLIGHT + FADE, opacity: 0, ..last }));
+        let keys = super::keyframes::flight(&way, at, grown, is_lost);
         if let (false, Flying::Record(record) | Flying::Answer(record)) = (link.is_empty(), what) {
             let (look, key) = (self.hero(record), |at, opacity| Key { at, place: (0, 0), size: 100, opacity });
             let keys = vec![key(at, 0), key(at + FADE, 100), key(at + FLIGHT - FADE, 100), key(at + FLIGHT, 0)];
             self.pieces.push(Piece { layer: 0, svg: path(&format!("trail {look}"), &link), keys });
             if let Some(said) = self.plan.sentences.iter().find(|sentence| has_arrow && at < sentence.until) {
                 let keys = vec![key(said.from, 0), key(said.from + 1, 100), key(said.until - 1, 100), key(said.until, 0)];
-                self.pieces.push(Piece { layer: 4, svg: path(&format!("arrow {look}"), &with_head(link)), keys });
+                self.pieces.push(Piece { layer: 4, svg: path(&format!("arrow {look}"), &with_head(link, 14)), keys });
             }
         }
         self.pieces.push(Piece { layer: 5, svg, keys });
     }
 
     fn write(self, title: &str, is_file: bool) -> String {
-        let whole = self.plan.length + HOLD;
-        let (mut layers, mut css) = (vec![String::new(); 7], String::new());
-        for (number, piece) in self.pieces.iter().enumerate() {
-            let Some(last) = piece.keys.last().filter(|_| piece.keys.iter().any(|key| key.opacity > 0)) else { continue };
-            let moves = piece.keys.len() > 1;
-            let id = format!("p{number}");
-            let named = if moves { format!(" id=\"{id}\"") } else { String::new() };
-            if let Some(layer) = layers.get_mut(piece.layer) {
-                let _ = writeln!(layer, "<g{named} style=\"{}\">{}</g>", look(last), piece.svg);
-            }
-            if moves {
-                let mut frames = String::new();
-                for (at, key) in
-                    piece.keys.first().map(|first| (0, first)).into_iter().chain(piece.keys.iter().map(|key| (key.at, key)))
-                {
-                    // Keyframes that are one millisecond apart need distinct percentages, or the second keyframe would override the
-                    // first.
-                    let part = at.clamp(0, whole) * 1_000_000 / whole;
-                    let _ = write!(frames, "{}.{:04}%{{{}}}", part / 10_000, part % 10_000, look(key));
-                }
-                let _ = writeln!(css, "@keyframes {id}{{{frames}to{{{}}}}}#{id}{{animation-name:{id}}}", look(last));
-            }
-        }
-        let told: Vec<String> = self.plan.sentences.iter().map(|sentence| markup::attribute(&sentence.text)).collect();
-        let mut motion = format!("g[id]{{animation:{whole}ms linear infinite}}\n{css}");
-        let (width, mut height, mut top, mut ground) = (self.places.size.0, self.places.size.1 + 4, 0, String::new());
+        let description = self.plan.sentences.iter().map(|sentence| sentence.text.as_str()).collect::<Vec<_>>().join(" ");
+        let (mut size, mut top) = ((self.places.size.0, self.places.size.1 + 4), 0);
         if is_file {
-            // Browsers ignore `prefers-reduced-motion` inside an `img` element, so the URL fragment `#still` also stops the
-            // animation.
-            motion = format!("@media (prefers-reduced-motion:no-preference){{{motion}}}\n#still:target g{{animation:none}}");
-            (top, height) = (-ABOVE, height + ABOVE + if self.cast.left_out.is_empty() { 0 } else { BELOW });
-            ground = format!("<rect y=\"{top}\" width=\"100%\" height=\"100%\" fill=\"var(--ground)\"/>\n");
+            (top, size.1) = (-ABOVE, size.1 + ABOVE + if self.cast.left_out.is_empty() { 0 } else { BELOW });
         }
-        format!(
-            "<svg xmlns=\"http://www.w3.org/2000/svg\"{} viewBox=\"0 {top} {width} {height}\" role=\"img\">\n<title>{}</title>\n\
-             <desc>{}</desc>\n<style>\n{LOOK}{motion}\n</style>\n{ground}{}</svg>\n",
-            match (is_file, self.places.is_small) {
-                (true, _) => " id=\"still\"",
-                (false, true) => " class=\"small\"",
-                (false, false) => "",
-            },
-            markup::attribute(title),
-            told.join(" "),
-            layers.concat()
-        )
+        let class = if self.places.is_small { "small" } else { "" };
+        Sheet { title, description: &description, size, top, length: self.plan.length, class, look: LOOK, is_file }
+            .write(&self.pieces)
     }
 }
 
@@ -369,77 +297,9 @@ fn shown(is_shown: bool) -> i64 {
     if is_shown { 100 } else { 0 }
 }
 
-/// Applies cubic ease-in-out to the time fraction `part` / [`PARTS`], and returns the distance traveled in thousandths of the path.
-fn eased(part: i64) -> i64 {
-    let cube = |part: i64| 4_000 * part * part * part / (PARTS * PARTS * PARTS);
-    if part * 2 < PARTS { cube(part) } else { 1_000 - cube(PARTS - part) }
-}
-
-/// Returns the point at the given distance along a path, measured in thousandths of the path's length.
-fn along(way: &[Point], thousandths: i64) -> Point {
-    let length = |from: Point, to: Point| ((to.0 - from.0).pow(2) + (to.1 - from.1).pow(2)).isqrt();
-    let legs = || way.iter().copied().zip(way.iter().copied().skip(1));
-    let mut left = legs().map(|(from, to)| length(from, to)).sum::<i64>() * thousandths / 1_000;
-    for (from, to) in legs() {
-        let long = length(from, to);
-        if left <= long && long > 0 {
-            return (from.0 + (to.0 - from.0) * left / long, from.1 + (to.1 - from.1) * left / long);
-        }
-        left -= long;
-    }
-    way.last().copied().unwrap_or_default()
-}
-
-fn look(key: &Key) -> String {
-    let Key { place: (x, y), size, opacity, .. } = key;
-    let scale = if *size == 100 { String::new() } else { format!(" scale({}.{:02})", size / 100, size % 100) };
-    let opacity = if *opacity == 100 { "1".to_owned() } else { format!(".{opacity:02}") };
-    format!("transform:translate({x}px,{y}px){scale};opacity:{opacity}")
-}
-
 /// Returns the size of a record inside a slot, leaving a margin on every side.
 fn inner(size: Point) -> Point {
     (size.0 - 6, size.1 - 6)
-}
-
-/// Returns a rounded rectangle centered on the origin.
-fn card(class: &str, (width, height): Point, round: i64) -> String {
-    let (x, y) = (-width / 2, -height / 2);
-    format!("<rect class=\"{class}\" x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{height}\" rx=\"{round}\"/>")
-}
-
-fn text(x: i64, y: i64, words: &str, class: &str, anchor: &str) -> String {
-    format!("<text x=\"{x}\" y=\"{y}\" class=\"{}\" text-anchor=\"{anchor}\">{}</text>", class.trim_end(), markup::attribute(words))
-}
-
-/// Returns a text element that is compressed horizontally if it might be wider than `room`. The viewer's font is unknown, so the
-/// estimate assumes a wide font.
-fn fitted((x, y): Point, words: &str, class: &str, anchor: &str, (letter, room): (i64, i64)) -> String {
-    let hundredths = |sign: char| match sign {
-        ' ' | '.' | ',' | ':' | '’' | 'i' | 'l' | 'j' => 35,
-        'f' | 'r' | 't' | '-' => 47,
-        'm' | 'w' | 'M' | 'W' => 100,
-        _ if sign.is_ascii() => 69,
-        _ => 95,
-    };
-    let is_wider = words.chars().map(hundredths).sum::<i64>() * letter / 100 > room;
-    let svg = text(x, y, words, class, anchor);
-    if is_wider { svg.replacen('>', &format!(" textLength=\"{room}\" lengthAdjust=\"spacingAndGlyphs\">"), 1) } else { svg }
-}
-
-fn path(class: &str, way: &[Point]) -> String {
-    let corners: Vec<String> = way.iter().map(|(x, y)| format!("{x} {y}")).collect();
-    format!("<path class=\"{class}\" d=\"M{}\"/>", corners.join("L"))
-}
-
-/// Appends an arrowhead to a path.
-fn with_head(mut way: Vec<Point>) -> Vec<Point> {
-    if let [.., from, tip] = *way {
-        let long = ((tip.0 - from.0).pow(2) + (tip.1 - from.1).pow(2)).isqrt().max(1);
-        let (x, y) = ((from.0 - tip.0) * 14 / long, (from.1 - tip.1) * 14 / long);
-        way.extend([(tip.0 + x - y * 2 / 3, tip.1 + y + x * 2 / 3), tip, (tip.0 + x + y * 2 / 3, tip.1 + y - x * 2 / 3)]);
-    }
-    way
 }
 
 const STAR: &str =

@@ -1,5 +1,7 @@
-//! Builds an animation of a run in which records move between a producer, three brokers and the consumers, with one caption per
-//! step.
+//! Builds animations of a run, with one caption per step.
+//!
+//! [`Scene::of_flows`] animates the Flow view (`flow`). [`Scene::of`] follows one record between a producer, three brokers and the
+//! consumers, using the modules in the table. Both write their SVG with `keyframes`.
 //!
 //! | topic | module |
 //! |---|---|
@@ -16,6 +18,8 @@
 
 mod cast;
 mod film;
+mod flow;
+mod keyframes;
 mod moment;
 mod places;
 mod plan;
@@ -31,10 +35,12 @@ use tribunal::trace::Trace;
 use tribunal::trace::narration::counted;
 
 use cast::Cast;
+pub use flow::FlowRun;
 use moment::Moment;
 pub use places::Area;
 use places::Places;
 use plan::Plan;
+pub(crate) use plan::reading_time;
 use survey::Survey;
 pub use targets::{SceneTarget, TargetKind};
 

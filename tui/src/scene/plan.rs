@@ -116,9 +116,8 @@ impl Plan {
             }
         }
         let Some(text) = moment.caption.as_ref().map(ToString::to_string) else { return };
-        let letters = i64::try_from(text.chars().count()).unwrap_or(0);
         let from = self.length;
-        self.length += (PAUSE + LETTER * letters).max(BREATH + moment.last_move() + FLIGHT + REST);
+        self.length += reading_time(&text).max(BREATH + moment.last_move() + FLIGHT + REST);
         let word = match moment.kind {
             MomentKind::Cut => "network",
             MomentKind::Crash => "down",
@@ -193,6 +192,11 @@ impl Plan {
         turns.dedup();
         turns
     }
+}
+
+/// Returns the minimum time for which a caption is shown, in milliseconds.
+pub(crate) fn reading_time(caption: &str) -> i64 {
+    PAUSE + LETTER * i64::try_from(caption.chars().count()).unwrap_or(0)
 }
 
 fn is_same(one: &Moment, other: &Moment) -> bool {

@@ -13,7 +13,7 @@ use tribunal::event::counted;
 use super::terminal::TerminalGuard;
 use super::theme::{self, Look};
 use crate::panes::put::{self, Pane};
-use crate::stories::{Choice, StoryGroup, first_sentence};
+use crate::stories::{Choice, StoryGroup, summary};
 
 /// The height of the description area: a blank row, a heading, five lines of text and another blank row.
 const STORY_ROWS: i32 = 8;
@@ -240,7 +240,7 @@ fn draw_rows(pane: &mut Pane<'_>, groups: &[StoryGroup], chosen: usize) {
                 let (mark, style) = if *index == chosen { ("▶", theme::leader()) } else { (" ", theme::text()) };
                 pane.put(1, y, mark, style);
                 pane.put(MARGIN, y, &choice.name, style);
-                pane.put_within(about, y, pane.width() - about - 1, first_sentence(&choice.story), theme::dim());
+                pane.put_within(about, y, pane.width() - about - 1, &summary(choice), theme::dim());
             }
         }
     }

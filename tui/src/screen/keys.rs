@@ -121,7 +121,8 @@ const BEFORE_VIEWS: &[Binding] = bindings! {
 };
 
 /// The number keys that select the views, in view order.
-const VIEW_KEYS: [(&[PressedKey], &str); 9] = [
+const VIEW_KEYS: [(&[PressedKey], &str); 10] = [
+    (&[Char('0')], "0"),
     (&[Char('1')], "1"),
     (&[Char('2')], "2"),
     (&[Char('3')], "3"),
@@ -135,11 +136,11 @@ const VIEW_KEYS: [(&[PressedKey], &str); 9] = [
 
 const AFTER_VIEWS: &[Binding] = bindings! {
     Screen [Char('v')] "v" NextView "next view" "";
-    Screen [Code(KeyCode::Tab)] "Tab" NextPane "next pane (⇧Tab: previous)" "";
+    Screen [Code(KeyCode::Tab)] "Tab" NextPane "next pane or layer (⇧Tab: back)" "";
     Screen [Code(KeyCode::BackTab)] "⇧Tab" PreviousPane "" "";
     Screen [Code(KeyCode::Down), Char('j')] "↓ j" SelectNext "select the next row" "";
     Screen [Code(KeyCode::Up), Char('k')] "↑ k" SelectPrevious "select the previous row" "";
-    Screen [Code(KeyCode::Enter)] "Enter" Open "expand a line or open the logs" "";
+    Screen [Code(KeyCode::Enter)] "Enter" Open "expand, or show the replicas" "";
     Screen [Char('z')] "z" Zoom "zoom, or toggle details" "";
     Screen [Char('<')] "<" ScrollLeft "scroll to earlier offsets" "";
     Screen [Char('>')] ">" ScrollRight "scroll to later offsets" "";
@@ -240,7 +241,8 @@ const BOOK_INTRODUCTION: &str = "\
 `tribunal watch 06-lost-ack` opens a run in the terminal UI, and `tribunal open 06-lost-ack` opens the same UI in a browser. \
 Press `?` to list the keys. Press `?` again to list the symbols in the current view. \
 Every event in a run has a step number, and the *cursor* is the step that the screen shows. Most events are routine, such as \
-heartbeats and empty fetches. The arrow keys skip routine events and stop at *key events*, such as a send, an election or a crash.
+heartbeats and empty fetches. The arrow keys skip routine events and stop at *key events*, such as a send, an election or a crash. \
+In the Flow view, they stop only at the steps that have a caption.
 ";
 
 /// The tables of keyboard shortcuts on the book page, each with a heading and an introduction.

@@ -10,6 +10,7 @@
 pub mod chooser;
 mod click;
 pub mod compare;
+pub mod flow;
 pub mod follow;
 pub mod fork;
 pub mod guide;

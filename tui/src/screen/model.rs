@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use tribunal::event::{ClientFact, Event, Fact, LogFact};
 use tribunal::ids::{Offset, Step};
+use tribunal::scenario::Layer;
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::View;
 use tribunal::trace::find::Kind;
@@ -55,6 +56,8 @@ pub struct Model {
     /// The search text. The `[` and `]` keys jump between the search matches.
     pub searched: Option<String>,
     pub zoom: Zoom,
+    /// The layers of the Flow view that the user has switched on or off.
+    pub layers: BTreeSet<Layer>,
     /// Whether the Cluster view shows epochs, metadata images and latencies.
     pub with_internals: bool,
     /// Whether the Messages view shows routine messages, such as heartbeats.
@@ -213,6 +216,7 @@ impl Model {
             kind: Kind::Election,
             searched: None,
             zoom: Zoom::Fitting,
+            layers: BTreeSet::new(),
             with_internals: false,
             with_routine: false,
             hand: None,
@@ -276,19 +280,24 @@ impl Model {
     pub fn move_to_opening(&mut self) {
         let trouble = self.recording.troubles.first().filter(|_| self.recording.guide.moments.is_empty());
         let before_trouble = trouble.and_then(|trouble| self.recording.beat_before(*trouble));
-        if let Some(step) = before_trouble.or_else(|| fold::before_opening(self.recording.events())) {
+        let of_flow = self.steps_through_flow().then(|| {
+            trouble.and_then(|trouble| self.flow_step_before(*trouble)).or(self.flow().steps().first().map(|first| first.step))
+        });
+        if let Some(step) = of_flow.flatten().or(before_trouble).or_else(|| fold::before_opening(self.recording.events())) {
             self.opening = step;
             self.move_to(step);
         }
     }
 
     /// Advances the UI's opening position to the first appended record if the logs would otherwise be empty. This prevents the
-    /// first frame from showing only empty logs.
+    /// first frame from showing only empty logs. The Flow view has its own first step.
     pub fn open_at_first_record(&mut self) {
         let is_record = |event: &&Event| matches!(event.fact, Fact::Log(LogFact::RecordsAppended { .. })) && event.is_beat();
         let events = self.recording.events();
         let mut after_send = events.iter().skip_while(|event| !matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. })));
-        if let Some(step) = after_send.find(is_record).map(|event| event.step).filter(|step| *step > self.cursor) {
+        if let Some(step) =
+            after_send.find(is_record).map(|event| event.step).filter(|step| *step > self.cursor && self.shows != ViewKind::Flow)
+        {
             self.opening = step;
             self.move_to(step);
         }

@@ -1,8 +1,8 @@
 //! The keyboard shortcuts that are available in the current state. A terminal shows these shortcuts in the footer, and the web page
 //! shows them as buttons.
 
-use super::Model;
 use super::keys::{self, BINDINGS, Binding, KeyContext};
+use super::{Model, ViewKind};
 
 /// A keyboard shortcut, or a pair of opposite shortcuts, with a label.
 #[derive(Clone, Debug)]
@@ -20,8 +20,9 @@ pub struct Offer {
 /// offering the entry.
 type OfferRow = (&'static [&'static str], &'static str, &'static str, u8, fn(&Model) -> bool);
 
-const SCREEN: [OfferRow; 17] = [
+const SCREEN: [OfferRow; 19] = [
     (&["← h", "→ l"], "←→", "step", 0, |_| true),
+    (&["Space"], "Space", "play", 3, |model| model.shows == ViewKind::Flow),
     (&["}"], "}", "next problem", 1, |model| model.trouble_ahead().is_some()),
     (&["u"], "u", "undo", 1, |model| model.fork.is_some()),
     (&["[", "]"], "[ ]", "other matches", 1, |model| model.searched.is_some()),
@@ -30,10 +31,11 @@ const SCREEN: [OfferRow; 17] = [
     (&["Esc"], "Esc", "exit guide", 1, |model| model.followed.is_none() && model.guide.index.is_some()),
     (&["n"], "n", "guide", 5, |model| !model.recording.guide.moments.is_empty() && model.fork.is_none()),
     (&["f"], "f", "what if", 3, |model| model.recording.scenario.is_some()),
+    (&["Enter"], "Enter", "replicas", 4, |model| model.shows == ViewKind::Flow),
     (&["w"], "w", "why", 4, |_| true),
     (&["/"], "/", "find", 6, |_| true),
     (&["r"], "r", "record", 7, |model| model.followed.is_none()),
-    (&["Space"], "Space", "play", 8, |_| true),
+    (&["Space"], "Space", "play", 8, |model| model.shows != ViewKind::Flow),
     (&[":"], ":", "go to", 9, |_| true),
     (&["v"], "v", "view", 10, |_| true),
     (&["?"], "?", "help", 2, |_| true),

@@ -20,6 +20,7 @@ use tribunal::trace::story::{Story, story};
 use tribunal::trace::view::GroupView;
 use tribunal::trace::{Names, Trace, View};
 
+use super::flow::FlowCache;
 use super::result::{Remedies, RunResult};
 use super::trouble::troubles;
 use crate::panes::lanes::readers;
@@ -143,6 +144,7 @@ pub struct Recording {
     /// The precomputed explanation of the last event. Building this explanation searches every log for every acknowledged record,
     /// which is too slow to do on a key press.
     pub ending: Story,
+    pub flow: FlowCache,
 }
 
 impl Recording {
@@ -209,6 +211,7 @@ impl Recording {
             guide: Guide::default(),
             end,
             ending,
+            flow: FlowCache::default(),
         }
     }
 
@@ -244,10 +247,7 @@ impl Recording {
     /// changes.
     #[must_use]
     pub fn with_links(&self, step: Step) -> Step {
-        let is_link = |event: &&Event| matches!(event.fact, Fact::Fault(FaultFact::LinkCut { .. } | FaultFact::LinkHealed { .. }));
-        let after = usize::try_from(step.0).unwrap_or(usize::MAX).saturating_add(1);
-        let links = self.events().get(after..).unwrap_or(&[]).iter().take_while(is_link);
-        links.last().map_or(step, |link| link.step)
+        with_links(self.events(), step)
     }
 
     /// Returns the first key event after a step.
@@ -292,6 +292,13 @@ impl RecordedPartition {
         let longest = readings.iter().map(|reading| width(&reading.words(names).join(" "))).max();
         self.readers.columns = self.readers.columns.max(longest.unwrap_or(0));
     }
+}
+
+/// Implements [`Recording::with_links`].
+pub(crate) fn with_links(events: &[Event], step: Step) -> Step {
+    let is_link = |event: &&Event| matches!(event.fact, Fact::Fault(FaultFact::LinkCut { .. } | FaultFact::LinkHealed { .. }));
+    let after = usize::try_from(step.0).unwrap_or(usize::MAX).saturating_add(1);
+    events.get(after..).unwrap_or(&[]).iter().take_while(is_link).last().map_or(step, |link| link.step)
 }
 
 fn partitions(trace: &Trace, names: &Names, expected: &[Expected]) -> Vec<RecordedPartition> {

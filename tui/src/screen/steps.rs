@@ -11,6 +11,9 @@ impl Model {
     /// Returns the next step to stop at after `step`, or `None` if the visible part of the run ends there.
     #[must_use]
     pub fn step_after(&self, step: Step) -> Option<Step> {
+        if self.steps_through_flow() {
+            return self.flow_step_after(step).into_iter().chain(self.guide_stops().filter(|stop| *stop > step)).min();
+        }
         let mut line = self.line_at(step);
         let mut folded = None;
         let shown = loop {
@@ -30,6 +33,9 @@ impl Model {
     /// Returns the last step to stop at before `step`.
     #[must_use]
     pub fn step_before(&self, step: Step) -> Option<Step> {
+        if self.steps_through_flow() {
+            return self.flow_step_before(step).into_iter().chain(self.guide_stops().filter(|stop| *stop < step)).max();
+        }
         let mut line = self.line_at(step);
         // If the cursor is past the key event of its current line, that key event is the previous stop.
         if let Some(StoryLine::Beat(beat)) = line
@@ -52,10 +58,14 @@ impl Model {
     /// Returns the steps that are never skipped: the step at which the UI opened, the steps at which a problem occurs and, if the
     /// guide is active, the guide's stops.
     fn stops(&self, is_meant: impl Fn(Step) -> bool) -> impl Iterator<Item = Step> {
-        let moments = self.recording.guide.moments.iter().map(|moment| moment.step);
-        let moments = moments.filter(|_| self.guide.index.is_some()).filter(|step| *step <= self.recording.last());
         let troubles = self.recording.troubles.iter().copied();
-        moments.chain(troubles).chain([self.opening]).filter(move |step| is_meant(*step))
+        self.guide_stops().chain(troubles).chain([self.opening]).filter(move |step| is_meant(*step))
+    }
+
+    /// Returns the steps of the guide's visible stops if the guide is active.
+    fn guide_stops(&self) -> impl Iterator<Item = Step> {
+        let moments = self.recording.guide.moments.iter().map(|moment| moment.step);
+        moments.filter(|_| self.guide.index.is_some()).filter(|step| *step <= self.recording.last())
     }
 
     /// Returns the step of the next problem after the cursor.

@@ -55,9 +55,9 @@ fn turn(model: &mut Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>
             is_stale |= event::poll(FRAME)? && take(model, terminal.size()?.into())?;
             let now = std::time::Instant::now();
             let passed = u64::try_from(now.duration_since(last).as_micros()).unwrap_or(u64::MAX);
-            let before = (model.cursor(), model.is_playing);
+            let before = (model.cursor(), model.is_playing, model.flight());
             update(model, ScreenMessage::Passed(Duration(passed)));
-            is_stale |= before != (model.cursor(), model.is_playing);
+            is_stale |= before != (model.cursor(), model.is_playing, model.flight());
             last = now;
         } else {
             is_stale |= take(model, terminal.size()?.into())?;

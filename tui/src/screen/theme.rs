@@ -175,7 +175,7 @@ impl Look {
                 Colours::Ansi16 => (cell.fg, cell.bg) = (ansi16(cell.fg), ansi16(cell.bg)),
                 Colours::Mono => {
                     // Committed records are distinguished by their background, which must remain visible without color.
-                    if EPOCHS.contains(&cell.bg) {
+                    if EPOCHS.contains(&cell.bg) || cell.bg == CLIENT {
                         cell.modifier |= Modifier::REVERSED;
                     }
                     if cell.bg == LEADER {
@@ -246,7 +246,16 @@ fn plain(glyph: char) -> char {
         '·' | '⋯' | '┊' => '.',
         // A period at the end of truncated text would look like the end of a sentence.
         '…' => '~',
-        '▪' => '#',
+        '▪' | '■' => '#',
+        '□' | '◇' => 'o',
+        '∅' => '0',
+        '▒' => '=',
+        '░' => ':',
+        '△' => '^',
+        '┴' => '\'',
+        '▁' | '▂' => '_',
+        '▃' | '▄' | '▅' => '-',
+        '▆' | '▇' => '=',
         '†' => 't',
         '¦' => ':',
         '▫' => 'o',

@@ -22,12 +22,12 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
     match message {
         ScreenMessage::BeatForward => match &model.followed {
             Some(followed) => live(model, followed.after(model.cursor()), "the record's history ends here"),
-            None if model.fork.is_some() => compared(model, 1),
+            None if model.fork.is_some() && !model.steps_through_flow() => compared(model, 1),
             None => forward(model, model.step_after(model.cursor())),
         },
         ScreenMessage::BeatBack => match &model.followed {
             Some(followed) => live(model, followed.before(model.cursor()), "the record's history starts here"),
-            None if model.fork.is_some() => compared(model, -1),
+            None if model.fork.is_some() && !model.steps_through_flow() => compared(model, -1),
             None => back(model, model.step_before(model.cursor())),
         },
         ScreenMessage::EventForward => forward(model, Some(Step(model.cursor().0.saturating_add(1)))),
@@ -205,7 +205,7 @@ fn passed(model: &mut Model, span: Duration) {
         return;
     }
     model.waited = model.waited.plus(span);
-    let beat = beat_length(model.speed);
+    let beat = model.step_length();
     let due = model.waited.0 / beat.0;
     model.waited = Duration(model.waited.0 % beat.0);
     let mut step = model.cursor();

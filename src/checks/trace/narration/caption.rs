@@ -449,6 +449,7 @@ fn shared(actors: &[Actor], action: Action, records: &Records) -> String {
 
 fn ending(record: &Records, fate: &Fate) -> String {
     let predicate = match fate {
+        Fate::Safe { brokers: 1 } => "is on only 1 broker, so a single disk failure would lose it".to_owned(),
         Fate::Safe { brokers } => format!("is safe on {}", counted(brokers, "broker")),
         Fate::NotOnLeader { brokers } => format!("is on {}, but not on the leader", counted(brokers, "broker")),
         Fate::OnlyOnDownBroker => "is only on a broker that is down".to_owned(),

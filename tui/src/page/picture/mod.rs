@@ -1,4 +1,4 @@
-//! The animation on the web page. The animation shows "Where did Bob's order go?" or another scenario, rerun with the settings and
+//! The animation on the web page. The animation shows "Where did Bob's order go?" or the Flow view of a scenario, rerun with the settings and
 //! faults that the user has chosen.
 
 mod address;
@@ -15,12 +15,18 @@ use tribunal::trace::{Recorder, Trace};
 use super::PageError;
 use super::link::FrameLink;
 use super::run::EVENTS_MAX;
-use crate::scene::{Focus, Scene, SceneForm, SceneTarget, Wanted};
+use crate::scene::{FlowRun, Focus, Scene, SceneForm, SceneTarget, Wanted};
 use address::foreign;
 pub use address::{PICTURE, PictureChoice, Strike};
 
 /// A version of the lesson `06-lost-ack` that uses people's names as record keys.
 const BOBS_ORDER: &str = "book/scenarios/bobs-order";
+
+/// A single replica survives the crash in Bob's story, because its disk does. Without a second fault, one replica would look safer
+/// than three.
+const DISK_FAILURE: &str = "at = \"3s\", replace-disk = \"leader(orders-0)\", restart-after = \"300ms\"";
+const SINGLE_REPLICA: &str = "A single replica survives a crash only if its disk does, so this run also shows a disk failure. \
+    With two or three replicas, that failure loses no replicated record.";
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -81,7 +87,11 @@ pub fn answer(request: &PictureRequest) -> Result<PictureReply, PageError> {
     let choice = PictureChoice::parse(&request.address)?;
     let name = choice.story.as_deref().unwrap_or(BOBS_ORDER);
     let (name, text) = embedded(name).ok_or_else(|| foreign(&format!("the scenario `{name}`")))?;
-    let story = Scenario::read(text, name)?;
+    let mut story = Scenario::read(text, name)?;
+    let added_fault = (choice.copies == Some(1)).then_some(DISK_FAILURE);
+    if let Some(fault) = added_fault {
+        story = story.with_fault(fault)?;
+    }
     let rules = rules(&story, &choice);
     let copies = choice.copies.map(|copies| ("topic.orders.replication-factor".to_owned(), copies.to_string()));
     let as_written: Settings = copies.into_iter().collect();
@@ -93,31 +103,53 @@ pub fn answer(request: &PictureRequest) -> Result<PictureReply, PageError> {
     }
     // Choose the records to follow from the unmodified scenario, so that the user's changes do not affect the selection.
     let original = record(&story)?;
-    let focus = focus(&original, &choice)?;
+    let follows_record = story.lesson().follows_record || choice.follow.is_some() || choice.topic.is_some();
+    let focus = match focus(&original, &choice) {
+        Err(error) if follows_record => return Err(error.into()),
+        focus => focus.ok(),
+    };
     let run = |settings: &Settings| match settings.is_empty() && choice.strikes.is_empty() {
         true => Ok(None),
-        false => record(&changed(&story, settings, &choice.strikes)?).map(Some),
+        false => changed(&story, settings, &choice.strikes).and_then(|scenario| Ok(Some((record(&scenario)?, scenario)))),
     };
     let runs = futures.iter().map(run).collect::<Result<Vec<_>, PageError>>()?;
-    let traces: Vec<&Trace> = runs.iter().map(|run| run.as_ref().unwrap_or(&original)).collect();
-    let form = |wide| if request.is_narrow { SceneForm::Phone } else { wide };
-    let scenes = match traces.as_slice() {
-        [one, other] => Scene::beside([one, other], &focus, form(SceneForm::Half)).map(Vec::from),
-        _ => traces.iter().map(|trace| Scene::of(trace, &focus, form(SceneForm::Page))).collect(),
+    // The text of a guide would not fit the other run of a comparison.
+    let is_as_written = matches!(runs.as_slice(), [None]);
+    let runs = runs.iter().map(|run| run.as_ref().map_or((&original, &story), |(trace, scenario)| (trace, scenario)));
+    let runs: Vec<FlowRun<'_>> = runs.map(|(trace, scenario)| FlowRun { trace, scenario, is_as_written, selected: None }).collect();
+    let wide = if runs.len() > 1 { SceneForm::Half } else { SceneForm::Page };
+    let form = if request.is_narrow { SceneForm::Phone } else { wide };
+    let scenes = match (focus.as_ref().filter(|_| follows_record), runs.as_slice()) {
+        (None, runs) => Ok(Scene::of_flows(runs, form)),
+        (Some(focus), [one, other]) => Scene::beside([one.trace, other.trace], focus, form).map(Vec::from),
+        (Some(focus), runs) => runs.iter().map(|run| Scene::of(run.trace, focus, form)).collect(),
     };
     let scenes = scenes.map_err(|_| "With these changes, the record is never sent, so there is nothing to animate.".to_owned())?;
     let (title, left_out) = scenes.first().map(|first| (first.title.clone(), first.left_out.clone())).unwrap_or_default();
-    let futures = scenes.into_iter().zip(&futures).map(|(scene, settings)| future(scene, &inside(name, settings, &choice.strikes)));
+    let futures = scenes.into_iter().zip(&futures);
+    let futures = futures.map(|(scene, settings)| future(scene, &inside(name, settings, added_fault, &choice.strikes)));
+    let followed = focus.as_ref().map_or(0, Focus::followed);
+    let (topics, topic) = focus.map(|focus| (focus.topics, focus.topic)).unwrap_or_default();
     Ok(PictureReply {
         title,
         rules: rules.into_iter().map(|(name, _)| name).collect(),
-        followed: focus.followed(),
-        topics: focus.topics,
-        topic: focus.topic,
-        left_out,
+        followed,
+        topics,
+        topic,
+        left_out: if added_fault.is_some() { format!("{SINGLE_REPLICA} {left_out}").trim_end().to_owned() } else { left_out },
         futures: futures.collect(),
         choice,
     })
+}
+
+/// Returns an SVG image of the most important step of a built-in scenario.
+///
+/// # Errors
+///
+/// Returns an error if there is no such scenario, or if its run is too large.
+pub fn thumbnail(name: &str) -> Result<String, PageError> {
+    let scenario = Scenario::embedded(name).ok_or_else(|| foreign(&format!("the scenario `{name}`")))??;
+    Ok(Scene::thumbnail(&FlowRun { trace: &record(&scenario)?, scenario: &scenario, is_as_written: false, selected: None }))
 }
 
 /// Returns the alternatives of a scenario with their names.
@@ -163,9 +195,10 @@ fn record(scenario: &Scenario) -> Result<Trace, PageError> {
 }
 
 /// Returns the link that opens the same run in the detailed UI.
-fn inside(story: &str, settings: &Settings, strikes: &[Strike]) -> FrameLink {
+fn inside(story: &str, settings: &Settings, added_fault: Option<&str>, strikes: &[Strike]) -> FrameLink {
     let settings = settings.iter().map(|(key, value)| ("set".to_owned(), format!("{key}={value}")));
-    let faults = strikes.iter().map(|strike| ("fault".to_owned(), strike.fault()));
+    let faults = added_fault.map(str::to_owned).into_iter().chain(strikes.iter().map(Strike::fault));
+    let faults = faults.map(|fault| ("fault".to_owned(), fault));
     FrameLink { story: story.to_owned(), options: settings.chain(faults).collect() }
 }
 

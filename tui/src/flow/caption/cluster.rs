@@ -1,0 +1,175 @@
+//! The captions for faults, elections and changes of the in-sync replicas.
+
+use tribunal::event::{ControllerFact, CrashKind, DiskFault, Event, Fact, FaultFact, NetworkFact, WorldFact};
+use tribunal::ids::{BrokerSet, ProcessId};
+
+use super::{Narrator, distinct, grouped, sentences};
+use crate::flow::StepKind;
+use crate::flow::history::FaultEffect;
+use crate::flow::words::{span, verb};
+
+impl Narrator<'_> {
+    pub(super) fn of_cluster(&self) -> Option<String> {
+        let first = self.parts.first()?;
+        match (self.step.kind, &first.fact) {
+            (StepKind::Fault | StepKind::Heal, _) => {
+                Some(sentences(distinct(self.parts.iter().filter_map(|event| self.fault(event)))))
+            }
+            (StepKind::Down | StepKind::Up, _) => self.outage(),
+            (StepKind::Election, _) => Some(self.election()),
+            (StepKind::Isr, _) => Some(self.isr()),
+            (StepKind::Controller, _) => {
+                Some(format!("The controllers elect {} as the new active controller.", self.name(first.process)))
+            }
+            (_, Fact::Controller(ControllerFact::PasswordChanged { user, .. })) => Some(format!("The password of {user} changes.")),
+            (_, Fact::Network(NetworkFact::AccessDenied { client, denial, .. })) => {
+                Some(format!("{} denies a request from {}: {denial}.", self.name(first.process), self.name(*client)))
+            }
+            _ => None,
+        }
+    }
+
+    /// Names a set of processes. All servers of a region are named by the region.
+    fn side(&self, processes: impl IntoIterator<Item = ProcessId>) -> (String, usize) {
+        let all = distinct(processes);
+        let is_client = |process: &ProcessId| matches!(process, ProcessId::Client(_));
+        let is_whole = |machines: &[ProcessId]| {
+            all.iter().all(|it| machines.contains(it)) && machines.iter().all(|it| all.contains(it) || is_client(it))
+        };
+        match self.flow.regions.iter().find(|region| all.len() > 1 && is_whole(&region.machines)) {
+            Some(region) => (format!("the region {}", region.name), 1),
+            None => self.names(all, "process"),
+        }
+    }
+
+    fn fault(&self, event: &Event) -> Option<String> {
+        let Fact::Fault(FaultFact::FaultStruck { fault, .. } | FaultFact::FaultHealed { fault, .. }) = &event.fact else {
+            return None;
+        };
+        let FaultEffect { cut, lossy, slow, delay, disk } = self.flow.history.faults.get(fault)?;
+        let is_over = self.step.kind == StepKind::Heal;
+        let ends = |links: &std::collections::BTreeSet<(ProcessId, ProcessId)>| {
+            // A failure in both directions lists every link twice, so its sides follow from any one link.
+            let (first, _) = *links.first()?;
+            let to: Vec<ProcessId> = links.iter().filter(|(from, _)| *from == first).map(|(_, to)| *to).collect();
+            let from = links.iter().filter(|(_, other)| to.contains(other)).map(|(from, _)| *from);
+            let (from, is_mutual) = (distinct(from), links.iter().all(|(from, to)| links.contains(&(*to, *from))));
+            let (from, to) = if is_mutual && from.len() > to.len() { (to, from) } else { (from, to) };
+            Some((self.side(from).0, self.side(to).0, is_mutual))
+        };
+        let state = |verb: &str| format!("are {} {verb}", if is_over { "no longer" } else { "now" });
+        Some(match (ends(cut), ends(lossy), ends(slow), disk) {
+            (Some((one, other, true)), ..) if is_over => format!("The network partition ends, so {one} can reach {other} again."),
+            (Some((one, other, true)), ..) => format!("A network partition separates {one} from {other}."),
+            (Some((from, to, _)), ..) | (_, Some((from, to, _)), ..) => {
+                format!("Messages from {from} to {to} {}.", state("dropped"))
+            }
+            (_, _, Some((from, to, _)), _) if is_over => format!("Messages from {from} to {to} {}.", state("delayed")),
+            (_, _, Some((from, to, _)), _) => {
+                format!("Messages from {from} to {to} {} by up to {}.", state("delayed"), span(*delay))
+            }
+            (.., Some((server, _))) if is_over => format!("The disk of {} works normally again.", self.name(*server)),
+            (.., Some((server, DiskFault::Stalled))) => {
+                format!("The disk of {} becomes slow. The process keeps running.", self.name(*server))
+            }
+            (.., Some((server, _))) => format!("The disk of {} starts to fail.", self.name(*server)),
+            (None, None, None, None) => return None,
+        })
+    }
+
+    fn outage(&self) -> Option<String> {
+        let action = |event: &&Event| {
+            let Fact::World(fact) = &event.fact else { return None };
+            let verbs = match fact {
+                WorldFact::ProcessCrashed { kind: CrashKind::Process, .. } => ("crashes", "crash"),
+                WorldFact::ProcessCrashed { kind: CrashKind::Power, .. } => ("loses power", "lose power"),
+                WorldFact::ProcessCrashed { .. } => ("crashes and loses its disk", "crash and lose their disks"),
+                WorldFact::ProcessStopped { .. } => ("shuts down", "shut down"),
+                WorldFact::ProcessPaused {} => ("stalls", "stall"),
+                WorldFact::ProcessResumed {} => ("resumes", "resume"),
+                WorldFact::ProcessStarted { .. } => ("restarts", "restart"),
+                _ => return None,
+            };
+            Some((verbs, event.process))
+        };
+        let sentence = |((singular, plural), processes): ((&'static str, &'static str), Vec<ProcessId>)| {
+            let (who, count) = self.side(processes);
+            format!(
+                "{} {}.",
+                who.strip_prefix("the ").map_or_else(|| who.clone(), |rest| format!("The {rest}")),
+                verb(count, singular, plural)
+            )
+        };
+        let mut text =
+            sentences(grouped(self.parts.iter().map(action).collect::<Option<Vec<_>>>()?).into_iter().map(sentence).collect());
+        if self.step.kind == StepKind::Down {
+            let is_down = |leader| self.parts.iter().any(|event| event.process == ProcessId::Broker(leader));
+            let lanes = self.flow.cast.lanes.iter().filter(|lane| !lane.is_internal);
+            let led: Vec<_> = lanes
+                .filter(|lane| self.view.partition(lane.id).and_then(|it| it.leader_id()).is_some_and(is_down))
+                .map(|lane| lane.id)
+                .take(256)
+                .collect();
+            if !led.is_empty() {
+                text += &format!(
+                    " Without a running leader, {} {} unavailable.",
+                    self.partitions(led.clone()),
+                    verb(led.len(), "is", "are")
+                );
+            }
+            let is_controller = |process| matches!(process, ProcessId::Controller(_));
+            let is_active = |server: &tribunal::trace::view::ProcessView| server.is_up() && server.quorum.active.is_some();
+            if self.parts.iter().any(|event| is_controller(event.process)) && !self.view.processes().iter().any(is_active) {
+                let (up, all) = (self.view.quorum().filter(|it| it.is_up()).count(), self.view.quorum().count());
+                text += &format!(" No controller is active, and {up} of {all} {} running.", verb(up, "is", "are"));
+            }
+        }
+        Some(text)
+    }
+
+    fn election(&self) -> String {
+        let elected = self.parts.iter().filter_map(|event| match &event.fact {
+            Fact::Controller(ControllerFact::LeaderElected { partition, leader, clean, .. }) => {
+                Some(((*leader, *clean), *partition))
+            }
+            _ => None,
+        });
+        let sentence = |((leader, is_clean), partitions): ((Option<tribunal::ids::BrokerId>, bool), Vec<_>)| match (
+            leader,
+            self.partitions(partitions),
+        ) {
+            (None, partitions) => format!("No in-sync replica is running, so the controller leaves {partitions} without a leader."),
+            (Some(leader), partitions) if is_clean => format!("The controller elects {leader} as the leader of {partitions}."),
+            (Some(leader), partitions) => {
+                format!("The controller elects {leader} as the leader of {partitions}, although it is not in sync.")
+            }
+        };
+        // When several brokers are fenced together, only the last election of each partition lasts.
+        let last: std::collections::BTreeMap<_, _> = elected.map(|(outcome, partition)| (partition, outcome)).collect();
+        sentences(grouped(last.into_iter().map(|(partition, outcome)| (outcome, partition))).into_iter().map(sentence).collect())
+    }
+
+    fn isr(&self) -> String {
+        let changes = self.parts.iter().filter_map(|event| {
+            let Fact::Controller(ControllerFact::PartitionChanged { partition, now }) = &event.fact else { return None };
+            let before = *self.flow.history.isr_changes.get(&event.step)?;
+            let only = |one: BrokerSet, other: BrokerSet| {
+                one.iter().filter(|it| !other.contains(*it)).map(ProcessId::Broker).collect::<Vec<_>>()
+            };
+            let (left, joined) = (only(before, now.isr), only(now.isr, before));
+            Some((if left.is_empty() { (true, joined) } else { (false, left) }, *partition))
+        });
+        let sentence = |((has_joined, brokers), partitions): ((bool, Vec<ProcessId>), Vec<_>)| {
+            let ((names, count), partitions) = (self.names(brokers, "broker"), self.partitions(partitions));
+            match has_joined {
+                true => format!(
+                    "{names} {} caught up and {} the in-sync replicas of {partitions}.",
+                    verb(count, "has", "have"),
+                    verb(count, "joins", "join")
+                ),
+                false => format!("{names} {} removed from the in-sync replicas of {partitions}.", verb(count, "is", "are")),
+            }
+        };
+        sentences(grouped(changes).into_iter().map(sentence).collect())
+    }
+}

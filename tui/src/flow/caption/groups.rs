@@ -1,0 +1,192 @@
+//! The captions for consumers and consumer groups.
+
+use tribunal::event::{ClientFact, Event, Fact, GroupFact, LeaveReason, PositionReason, counted};
+use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
+
+use super::{Narrator, distinct, grouped, sentences};
+use crate::flow::StepKind;
+use crate::flow::history::Remark;
+use crate::flow::words::{offsets, some, verb};
+
+impl Narrator<'_> {
+    pub(super) fn of_groups(&self) -> Option<String> {
+        let first = self.parts.first()?;
+        match (self.step.kind, &first.fact) {
+            (StepKind::Read | StepKind::Process, _) => self.consume(),
+            (StepKind::Commit, _) => Some(self.commit()),
+            (StepKind::Position, _) => Some(sentences(self.parts.iter().filter_map(|event| self.position(event)).collect())),
+            (StepKind::Join | StepKind::Leave, _) => Some(self.membership()),
+            (StepKind::Revoke, _) => self.revoke(),
+            (StepKind::Assign, Fact::Client(_)) => Some(self.assign()),
+            (StepKind::Assign, _) => Some(format!("{} has a new assignment.", self.reader_name(self.step.reader?))),
+            (StepKind::Pause, Fact::Client(ClientFact::PartitionsPaused { .. })) => {
+                Some(format!("{} pauses and stops reading.", self.name(first.process)))
+            }
+            (StepKind::Pause, _) => Some(format!("{} resumes reading.", self.name(first.process))),
+            (_, Fact::Client(ClientFact::PollOverdue { group })) => Some(format!(
+                "{} has not polled within max.poll.interval.ms, so it leaves group {group}.",
+                self.name(first.process)
+            )),
+            (_, Fact::Client(ClientFact::CommitAnswered { code: Some(code), .. })) => {
+                Some(format!("The offset commit of {} fails ({}).", self.name(first.process), code.name()))
+            }
+            _ => None,
+        }
+    }
+
+    fn consume(&self) -> Option<String> {
+        let consumed = self.parts.iter().flat_map(|event| match &event.fact {
+            Fact::Client(ClientFact::PollReturned { poll }) => {
+                poll.records.iter().map(|it| (event.process, (poll.partition, it.digest))).collect()
+            }
+            Fact::Client(ClientFact::RecordProcessed { partition, digest, .. }) => vec![(event.process, (*partition, *digest))],
+            _ => Vec::new(),
+        });
+        let by_records = grouped(grouped(consumed).into_iter().map(|(consumer, records)| (records, consumer)));
+        let (singular, plural) = if self.step.kind == StepKind::Read { ("reads", "read") } else { ("processes", "process") };
+        let again = if self.step.remark == Some(Remark::Repeated) { " again" } else { "" };
+        let sentence = |(records, consumers): &(Vec<(TopicPartition, Digest)>, Vec<ProcessId>)| {
+            let (names, count) = self.names(consumers.iter().copied(), "consumer");
+            let what = self.records(&records.iter().map(|(_, digest)| *digest).collect::<Vec<_>>());
+            format!(
+                "{names} {} {what} from {}{again}.",
+                verb(count, singular, plural),
+                self.partitions(records.iter().map(|(id, _)| *id))
+            )
+        };
+        let mut text = match by_records.len() {
+            0 => return self.fetch(),
+            1 | 2 => sentences(by_records.iter().map(sentence).collect()),
+            _ => {
+                let (names, _) = self.names(by_records.iter().flat_map(|(_, consumers)| consumers).copied(), "consumer");
+                format!(
+                    "{names} {plural} {}{again}.",
+                    counted(by_records.iter().map(|(records, by)| records.len() * by.len()).sum::<usize>(), "record")
+                )
+            }
+        };
+        if let Some(Remark::Overtaken(later)) = self.step.remark {
+            text += &format!(" This is out of order, because {} was sent later but consumed first.", self.records(&[later]));
+        }
+        Some(text)
+    }
+
+    fn fetch(&self) -> Option<String> {
+        let Fact::Client(ClientFact::RecordsFetched { partition, from, to, client }) = &self.parts.first()?.fact else {
+            return None;
+        };
+        Some(format!("{client} fetches {} of {}.", offsets(*from, to.previous()?), self.partitions([*partition])))
+    }
+
+    fn commit(&self) -> String {
+        let commits = self.parts.iter().filter_map(|event| match &event.fact {
+            Fact::Group(GroupFact::OffsetCommitted { partition, offset, .. }) => {
+                Some((self.flow.cast.reader_of(event)?, (*partition, *offset)))
+            }
+            _ => None,
+        });
+        let sentence = |(reader, commits): (usize, Vec<(TopicPartition, Offset)>)| {
+            let (name, partitions) = (self.reader_name(reader), distinct(commits.iter().map(|(id, _)| *id)));
+            let (Some((id, offset)), 1) = (commits.last().copied(), partitions.len()) else {
+                return format!("{name} commits its offsets for {}.", self.partitions(partitions));
+            };
+            let track = self.flow.cast.lane_index(id).and_then(|lane| self.flow.history.tracks.get(&(reader, lane)));
+            let is_data = |last: &Offset| self.flow.cast.lane(id).is_some_and(|lane| !lane.markers.contains(last));
+            let is_early = offset.previous().filter(is_data).zip(track).is_some_and(|(last, track)| {
+                track.times(last, None, self.step.step) == 0 && track.floor.at(self.step.step).is_none_or(|floor| *floor <= last)
+            });
+            let early = if is_early { ", before it has processed those records" } else { "" };
+            format!("{name} commits offset {offset} of {}{early}.", self.partitions([id]))
+        };
+        sentences(grouped(commits).into_iter().map(sentence).collect())
+    }
+
+    fn position(&self, event: &Event) -> Option<String> {
+        let Fact::Client(ClientFact::PositionSet { partition, offset, why, .. }) = &event.fact else { return None };
+        let start = match why {
+            PositionReason::Committed => format!("starts at the committed offset {offset}"),
+            PositionReason::Reset => format!("finds that its position is out of range and resets it to offset {offset}"),
+            PositionReason::NoCommit => format!("has no committed offset and starts at offset {offset}"),
+            PositionReason::Beginning => format!("finds that the log begins at offset {offset}"),
+            _ => format!("moves to offset {offset}"),
+        };
+        let consequence = match self.flow.history.remarks.get(&event.step)? {
+            Remark::Skipped(count) => {
+                format!("{} never consumed", if *count == 1 { "1 record is".to_owned() } else { format!("{count} records are") })
+            }
+            Remark::Rewound(count) => format!("{} will be consumed again", counted(count, "record")),
+            _ => return None,
+        };
+        Some(format!("In {}, {} {start}, so {consequence}.", self.partitions([*partition]), self.name(event.process)))
+    }
+
+    fn membership(&self) -> String {
+        let client = |member| self.flow.cast.clients.get(member).unwrap_or(member).to_string();
+        let changes = self.parts.iter().filter_map(|event| match &event.fact {
+            Fact::Group(GroupFact::MemberJoined { group, member }) => Some(((group, None), client(&member.member))),
+            Fact::Group(GroupFact::MemberLeft { group, member, why }) => Some(((group, Some(*why)), client(member))),
+            _ => None,
+        });
+        let sentence = |((group, why), members): ((&tribunal::event::GroupId, Option<LeaveReason>), Vec<String>)| {
+            let members = distinct(members);
+            let (names, count) = (some(&members, "consumer"), members.len());
+            match why {
+                None => format!("{names} {} group {group}.", verb(count, "joins", "join")),
+                Some(LeaveReason::Left) => format!("{names} {} group {group}.", verb(count, "leaves", "leave")),
+                Some(why) => format!("The coordinator removes {names} from group {group} ({}).", why.text()),
+            }
+        };
+        sentences(grouped(changes).into_iter().map(sentence).collect())
+    }
+
+    fn revoke(&self) -> Option<String> {
+        let revoked = self.clients(|fact| match fact {
+            ClientFact::PartitionsRevoked { partitions, .. } | ClientFact::PartitionsLost { partitions, .. } => {
+                Some(partitions.to_vec())
+            }
+            _ => None,
+        });
+        let reader = self.flow.cast.readers.get(self.step.reader?)?;
+        let group = self.view.group(reader.group()?)?;
+        let (names, count) = self.names(revoked.iter().map(|(member, _)| *member), "member");
+        let partitions = self.partitions(revoked.into_iter().flat_map(|(_, partitions)| partitions).flatten());
+        if self.parts.iter().all(|event| matches!(event.fact, Fact::Client(ClientFact::PartitionsLost { .. }))) {
+            return Some(format!(
+                "{names} {} that {partitions} no longer belonged to {}.",
+                verb(count, "learns", "learn"),
+                verb(count, "it", "them")
+            ));
+        }
+        let is_owned = |owned: &&std::sync::Arc<tribunal::trace::view::OwnedView>| {
+            owned.holdings.iter().rev().take(8).any(|it| it.end.is_none())
+        };
+        let rest = match group.owned.iter().filter(is_owned).count() {
+            0 => "The whole group has stopped consuming.".to_owned(),
+            1 => "One partition is still being consumed.".to_owned(),
+            owned => format!("{owned} partitions are still being consumed."),
+        };
+        let protocol = crate::flow::draw::panels::protocol(group);
+        let protocol = if protocol.is_empty() || reader.name.eq_ignore_ascii_case(protocol) {
+            String::new()
+        } else {
+            format!(" ({protocol} protocol)")
+        };
+        Some(format!("In group {}{protocol}, {names} {} {partitions}. {rest}", reader.name, verb(count, "revokes", "revoke")))
+    }
+
+    fn assign(&self) -> String {
+        let assigned = self.clients(|fact| {
+            if let ClientFact::PartitionsAssigned { partitions, .. } = fact { Some(partitions.to_vec()) } else { None }
+        });
+        let group =
+            self.step.reader.and_then(|reader| self.flow.cast.readers.get(reader)).map_or("", |reader| reader.name.as_str());
+        if assigned.len() > 4 {
+            return format!("In group {group}, {} members receive their partitions.", assigned.len());
+        }
+        let shares = assigned
+            .into_iter()
+            .map(|(member, partitions)| format!("{} gets {}", self.name(member), self.partitions(partitions.concat())));
+        let shares: Vec<String> = shares.collect();
+        format!("In group {group}, {}.", shares.join("; "))
+    }
+}

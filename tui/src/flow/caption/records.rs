@@ -1,0 +1,319 @@
+//! The captions for a record's way from a producer into the logs, and for its removal.
+
+use tribunal::event::{Acks, CleaningReason, ClientFact, Event, Fact, LogFact, ReplicaFact, RetentionReason, counted};
+use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
+use tribunal::time::{Duration, Timestamp};
+
+use super::{Narrator, distinct, grouped, sentences};
+use crate::flow::StepKind;
+use crate::flow::history::{Remark, SLOW};
+use crate::flow::words::{clock, clock_error, offsets, skew, span, verb};
+
+impl Narrator<'_> {
+    pub(super) fn of_records(&self) -> Option<String> {
+        let first = self.parts.first()?;
+        match (self.step.kind, &first.fact) {
+            (StepKind::Send, Fact::Client(ClientFact::SendInvoked { .. })) => {
+                let digests =
+                    self.clients(|fact| if let ClientFact::SendInvoked { record, .. } = fact { Some(record.digest) } else { None });
+                let sentence = |(client, digests): (_, Vec<_>)| {
+                    format!("{} sends {} and waits for a response.", self.name(client), self.records(&digests))
+                };
+                Some(sentences(digests.into_iter().map(sentence).collect()))
+            }
+            (StepKind::Append, _) => self.append(),
+            (StepKind::Replicate, _) => Some(self.replicate()),
+            (StepKind::HighWatermark, _) => match &self.parts.last()?.fact {
+                Fact::Replica(ReplicaFact::HighWatermarkAdvanced { new, .. }) => Some(format!(
+                    "Every in-sync replica has offset {}, so the leader moves the high watermark to {new}. Consumers can read up to there.",
+                    new.previous()?
+                )),
+                _ => None,
+            },
+            (StepKind::Acknowledge, _) => self.acknowledge(),
+            (StepKind::Retry, Fact::Client(ClientFact::SendRetried { code, .. })) => {
+                let digests = distinct(
+                    self.parts.iter().filter_map(|event| self.flow.history.outcomes.get(&event.step)).map(|(digest, _)| *digest),
+                );
+                Some(format!(
+                    "{} has no acknowledgment for {} and retries ({}).",
+                    self.name(first.process),
+                    self.records(&digests),
+                    code.name()
+                ))
+            }
+            (StepKind::Deduplicate, Fact::Log(LogFact::BatchRecognised { base, last, .. })) => Some(format!(
+                "{} recognizes the retry of {} by its sequence number and does not store it again.",
+                self.name(first.process),
+                offsets(*base, *last)
+            )),
+            (StepKind::SendError, _) => self.send_error(first),
+            (StepKind::Loss, _) => self.loss(first),
+            (StepKind::Truncate, Fact::Log(LogFact::LogTruncated { from, to, why, partition })) => Some(format!(
+                "{} truncates its log of {} {}, which removes {}.",
+                self.name(first.process),
+                self.partitions([*partition]),
+                match why {
+                    tribunal::event::TruncationReason::HighWatermark => "to its own high watermark",
+                    other => other.text(),
+                },
+                offsets(*to, from.previous()?)
+            )),
+            (StepKind::Retention, _) => self.retention(),
+            (StepKind::Compaction, _) => self.compaction(),
+            (StepKind::Transaction, _) => self.transaction(),
+            _ => None,
+        }
+    }
+
+    /// Collects a value from each client event of the step, grouped by client.
+    pub(super) fn clients<V>(&self, value: impl Fn(&ClientFact) -> Option<V>) -> Vec<(ProcessId, Vec<V>)> {
+        grouped(
+            self.parts
+                .iter()
+                .filter_map(|event| if let Fact::Client(fact) = &event.fact { Some((event.process, value(fact)?)) } else { None }),
+        )
+    }
+
+    fn append(&self) -> Option<String> {
+        let history = &self.flow.history;
+        let appended = self.parts.iter().flat_map(|event| match &event.fact {
+            Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
+                batch.records.iter().map(|record| ((*partition, event.process), (record.offset, record.digest))).collect()
+            }
+            _ => Vec::new(),
+        });
+        let appended = grouped(appended);
+        let writers = |only: Option<TopicPartition>| {
+            let is_meant = |event: &&&Event| matches!(&event.fact, Fact::Log(LogFact::RecordsAppended { partition, .. }) if only.is_none_or(|it| it == *partition));
+            self.names(self.parts.iter().filter(is_meant).filter_map(|event| history.writers.get(&event.step).copied()), "producer")
+        };
+        let sentence = |((partition, broker), records): &((TopicPartition, ProcessId), Vec<(Offset, Digest)>)| {
+            let digests: Vec<Digest> = records.iter().map(|(_, digest)| *digest).collect();
+            let (what, at) = (self.records(&digests), offsets(records.first()?.0, records.last()?.0));
+            let (producers, count) = writers(Some(*partition));
+            let is_replaced = self.view.partition(*partition)?.leader_id().map(ProcessId::Broker) != Some(*broker);
+            let (broker, partition) = (self.name(*broker), self.partitions([*partition]));
+            Some(match self.step.remark {
+                Some(Remark::Duplicate) => {
+                    format!("{broker} stores {what} a second time, at {at}, because it cannot tell a retry from a new record.")
+                }
+                _ if is_replaced => {
+                    format!("{broker} does not know that it has been replaced as the leader, so it appends {what} at {at}.")
+                }
+                _ if count == 0 => format!("{broker} appends {what} to {partition} at {at}."),
+                _ => format!("{producers} {} {what} to {partition}, at {at}.", verb(count, "writes", "write")),
+            })
+        };
+        let mut text = match appended.as_slice() {
+            [_, _, _, ..] => {
+                let digests: Vec<Digest> = appended.iter().flat_map(|(_, records)| records).map(|(_, digest)| *digest).collect();
+                let (producers, count) = writers(None);
+                let partitions = self.partitions(appended.iter().map(|((partition, _), _)| *partition));
+                format!("{producers} {} {} to {partitions}.", verb(count, "writes", "write"), self.records(&digests))
+            }
+            few => sentences(few.iter().map(sentence).collect::<Option<_>>()?),
+        };
+        match self.step.remark {
+            Some(Remark::Overtaken(later)) => {
+                text += &format!(" The log now has it after {}, which was sent later.", self.records(&[later]))
+            }
+            Some(Remark::KeyMoved(before)) => {
+                text += &format!(" The previous record with this key is in {}.", self.partitions([before]))
+            }
+            _ => {}
+        }
+        text += &appended
+            .first()
+            .and_then(|((partition, broker), records)| self.timestamp(*partition, *broker, records.first()?.0))
+            .unwrap_or_default();
+        Some(text)
+    }
+
+    /// Describes a timestamp that is at least a second away from the time at which the record was stored.
+    fn timestamp(&self, partition: TopicPartition, broker: ProcessId, offset: Offset) -> Option<String> {
+        let ProcessId::Broker(id) = broker else { return None };
+        let stamped = self.view.partition(partition)?.replica(id)?.timestamp(offset)?;
+        let (error, clock_error) =
+            (stamped.0.checked_sub(Timestamp::RUN_START.plus(Duration(self.view.at().0)).0)?, clock_error(self.view, broker));
+        (clock_error.abs() >= 1_000 && error.abs_diff(clock_error) < 500).then(|| {
+            format!(" The timestamp is {}, because the clock of {} is {}.", clock(stamped), self.name(broker), skew(clock_error))
+        })
+    }
+
+    fn replicate(&self) -> String {
+        let replicated = self.parts.iter().flat_map(|event| match &event.fact {
+            Fact::Log(LogFact::RecordsReplicated { batch, .. }) => {
+                batch.records.iter().map(|record| (event.process, record.digest)).collect()
+            }
+            _ => Vec::new(),
+        });
+        let by_records = grouped(grouped(replicated).into_iter().map(|(follower, digests)| (digests, follower)));
+        let sentence = |(digests, followers): (Vec<Digest>, Vec<ProcessId>)| {
+            let (names, count) = self.names(followers, "follower");
+            format!(
+                "The {} {names} {} {} from the leader.",
+                verb(count, "follower", "followers"),
+                verb(count, "fetches", "fetch"),
+                self.records(&digests)
+            )
+        };
+        sentences(by_records.into_iter().map(sentence).collect())
+    }
+
+    fn acknowledge(&self) -> Option<String> {
+        let acknowledged = self.clients(|fact| match fact {
+            ClientFact::SendAcknowledged { partition, acks, offset, digest, .. } => Some((*partition, *acks, *offset, *digest)),
+            _ => None,
+        });
+        let waited =
+            self.parts.iter().filter_map(|event| self.flow.history.outcomes.get(&event.step)).map(|(_, waited)| *waited).max()?;
+        let sentence = |(client, records): &(ProcessId, Vec<(TopicPartition, Acks, Option<Offset>, Digest)>)| {
+            let (client, what) = (self.name(*client), self.records(&records.iter().map(|record| record.3).collect::<Vec<_>>()));
+            let (id, acks, offset, digest) = *records.last()?;
+            let Some((partition, offset)) = self.view.partition(id).zip(offset) else {
+                return Some(format!("With acks=0, {client} assumes that {what} arrived."));
+            };
+            let after = if waited >= SLOW { format!(", after waiting {}", span(waited)) } else { String::new() };
+            let holders: Vec<_> = partition.holders(offset, digest).map(|replica| replica.broker).collect();
+            let risk = match holders.as_slice() {
+                [only] if partition.replicas.len() > 1 => {
+                    format!(" With {}, this happens although only {only} has the record.", acks.text())
+                }
+                _ => String::new(),
+            };
+            Some(format!("{client} receives the acknowledgment for {what}{after}.{risk}"))
+        };
+        Some(sentences(acknowledged.iter().map(sentence).collect::<Option<_>>()?))
+    }
+
+    fn send_error(&self, first: &Event) -> Option<String> {
+        let digests = self.clients(|fact| match fact {
+            ClientFact::SendFailed { digest, .. } | ClientFact::SendUnknown { digest, .. } => Some(*digest),
+            _ => None,
+        });
+        let (client, what) = (self.name(first.process), self.records(&digests.first()?.1));
+        match &first.fact {
+            Fact::Client(ClientFact::SendFailed { code, partition, .. }) => {
+                let leader = self.view.partition(*partition).and_then(|it| it.leader_id()).map(ProcessId::Broker);
+                let skewed = leader
+                    .filter(|leader| *code == tribunal::error::ErrorCode::InvalidTimestamp && clock_error(self.view, *leader) != 0);
+                let why =
+                    skewed.map(|it| format!(" The clock of the leader {} is {}.", self.name(it), skew(clock_error(self.view, it))));
+                Some(format!("{client} fails to write {what} ({}).{}", code.name(), why.unwrap_or_default()))
+            }
+            Fact::Client(ClientFact::SendUnknown { code, .. }) => {
+                Some(format!("{client} stops waiting and does not know whether {what} reached the log ({}).", code.name()))
+            }
+            _ => None,
+        }
+    }
+
+    fn loss(&self, event: &Event) -> Option<String> {
+        let losses = self.flow.history.losses.get(&self.step.partition?)?.until(self.step.step);
+        let digests: Vec<Digest> =
+            losses.iter().rev().take_while(|(step, _)| *step >= event.step).map(|(_, (_, digest))| *digest).collect();
+        let (what, broker) = (self.records(&digests), self.name(event.process));
+        let lost = verb(digests.len(), "The record was acknowledged but is lost.", "The records were acknowledged but are lost.");
+        Some(match &event.fact {
+            Fact::Replica(ReplicaFact::BecameLeader { .. }) => format!("The new leader {broker} does not have {what}. {lost}"),
+            Fact::Log(LogFact::LogTruncated { .. }) => {
+                format!("{broker} truncates its log to match the leader, which does not have {what}. {lost}")
+            }
+            _ => format!("No replica has {what}. {lost}"),
+        })
+    }
+
+    fn retention(&self) -> Option<String> {
+        let advanced = self.parts.iter().filter_map(|event| match &event.fact {
+            Fact::Log(LogFact::LogStartAdvanced { partition, old, new }) => Some(((*partition, *new), (*event, *old))),
+            _ => None,
+        });
+        let ((id, new), replicas) = grouped(advanced).pop()?;
+        let (event, old) = *replicas.first()?;
+        // If clocks differ, the other replicas may only be following the first one's log start offset.
+        let deleting = replicas.iter().take(if self.flow.history.has_wrong_clocks { 1 } else { replicas.len() });
+        let (brokers, count) = self.names(deleting.map(|(event, _)| event.process), "broker");
+        let nearby = (1..=16).flat_map(|apart| [event.step.0.checked_sub(apart), event.step.0.checked_add(apart)]).flatten();
+        let deleted = nearby.filter_map(|step| tribunal::event::event_at(self.events, tribunal::Step(step))).find_map(|other| {
+            match &other.fact {
+                Fact::Log(LogFact::SegmentDeleted { segment })
+                    if other.process == event.process && segment.partition == id && segment.end == new =>
+                {
+                    Some(segment)
+                }
+                _ => None,
+            }
+        });
+        let start = format!(
+            "{brokers} {} {} of {}",
+            verb(count, "deletes", "delete"),
+            offsets(old, new.previous()?),
+            self.partitions([id])
+        );
+        Some(match deleted {
+            Some(segment) if segment.why == RetentionReason::Time => {
+                let age = |now: i64| span(Duration::from_millis(now.saturating_sub(segment.largest_timestamp.0).unsigned_abs()));
+                match clock_error(self.view, event.process) {
+                    0 => {
+                        format!("{start}. The segment's newest record is {} old, which exceeds retention.ms.", age(segment.wall.0))
+                    }
+                    error => format!(
+                        "{start}. By the clock of {}, which is {}, the segment is {} old. Its real age is {}.",
+                        self.name(event.process),
+                        skew(error),
+                        age(segment.wall.0),
+                        age(segment.wall.0.saturating_sub(error))
+                    ),
+                }
+            }
+            Some(segment) if segment.why == RetentionReason::Size => format!("{start}, because the log exceeds retention.bytes."),
+            _ => format!("{start}, because the log start offset has moved to {new}."),
+        })
+    }
+
+    fn compaction(&self) -> Option<String> {
+        let cleaned = self.parts.iter().filter_map(|event| {
+            if let Fact::Log(LogFact::SegmentCleaned { cleaned }) = &event.fact { Some(cleaned) } else { None }
+        });
+        let dropped: std::collections::BTreeMap<_, _> = cleaned
+            .flat_map(|cleaned| cleaned.dropped.iter().take(10_000).map(|(offset, why)| ((cleaned.partition, *offset), *why)))
+            .collect();
+        let count = |reason| dropped.values().filter(|why| **why == reason).count();
+        let (superseded, tombstones) = (count(CleaningReason::Superseded), count(CleaningReason::Tombstone));
+        let mut removed = Vec::new();
+        removed.extend((superseded > 0).then(|| {
+            format!("{} whose {} a newer record", counted(superseded, "record"), verb(superseded, "key has", "keys have"))
+        }));
+        removed.extend((tombstones > 0).then(|| format!("{} older than delete.retention.ms", counted(tombstones, "tombstone"))));
+        (!removed.is_empty())
+            .then(|| format!("Compaction removes {}. The other records keep their offsets.", removed.join(" and ")))
+    }
+
+    fn transaction(&self) -> Option<String> {
+        let ended = self.parts.iter().filter_map(|event| match &event.fact {
+            Fact::Log(LogFact::TransactionEnded { partition, is_committed, .. }) => Some((*is_committed, *partition)),
+            _ => None,
+        });
+        let mut all: Vec<String> = Vec::new();
+        for event in &self.parts {
+            if let Fact::Client(ClientFact::TransactionReturned { id, .. }) = &event.fact {
+                all.push(format!(
+                    "{} takes over the transactional ID {id}, which fences any earlier instance.",
+                    self.name(event.process)
+                ));
+            }
+        }
+        all.extend(grouped(ended).into_iter().map(|(is_committed, partitions)| match is_committed {
+            true => format!(
+                "The transaction commits with a marker in {}. Consumers with read_committed can now read its records.",
+                self.partitions(partitions)
+            ),
+            false => format!(
+                "The transaction aborts with a marker in {}. Its records stay in the log, but read_committed skips them.",
+                self.partitions(partitions)
+            ),
+        }));
+        Some(sentences(all))
+    }
+}

@@ -1,0 +1,395 @@
+//! Draws a partition: its headers, the records of its leader or of every replica, and the markers between the records.
+
+use tribunal::event::counted;
+use tribunal::ids::{BrokerId, Digest, Offset, ProcessId};
+use tribunal::scenario::Layer;
+use tribunal::time::Duration;
+use tribunal::trace::view::{Cell, LogTransactions, PartitionView, ReplicaView, Role, TransactionOutcome, TransactionRole};
+
+use super::legend::Symbol;
+use super::servers::outage;
+use super::{Link, Painter, Route};
+use crate::flow::cast::{Lane, label};
+use crate::flow::frame::{CardKind, Fill, Marker, RecordState, Shape, Target, Tone};
+use crate::flow::layout::{Block, Layout};
+use crate::flow::scale::{Cells, Detail, Scale, Slot};
+use crate::flow::words::{clock, fitting, some, tenths, wall_clock, width};
+
+/// The maximum number of lost records that are drawn or named for one partition.
+const LOST_MAX: usize = 200;
+/// The maximum number of transaction markers in a partition for which the outcomes of transactions are drawn. Finding the outcomes
+/// takes time in proportion to the number of markers.
+const MARKERS_MAX: usize = 500;
+
+/// A partition at the step of the frame.
+pub(super) struct Shown<'a> {
+    pub lane: &'a Lane,
+    pub partition: &'a PartitionView,
+    /// The leader's log, or the longest log if there is no leader.
+    pub main: &'a ReplicaView,
+    /// The row of the main log.
+    pub y: i32,
+    pub scale: Scale,
+    pub transactions: Option<LogTransactions>,
+    lost: Vec<(Offset, Digest)>,
+}
+
+impl<'a> Painter<'a> {
+    pub(super) fn block(&mut self, layout: &Layout, block: &Block) {
+        let Some(lane) = self.flow.cast.lanes.get(block.lane) else { return };
+        // A partition that does not exist yet keeps its rows empty.
+        let Some(partition) = self.view.partition(lane.id).filter(|partition| partition.committed.is_some()) else { return };
+        block.topic.into_iter().for_each(|y| self.topic(layout, block, (lane, partition), y));
+        let Some(main) = partition.leader().or_else(|| partition.replicas.iter().max_by_key(|replica| replica.end)) else { return };
+        let rows: Vec<(&ReplicaView, i32)> = match block.is_expanded {
+            true => {
+                lane.brokers.iter().zip(&block.logs).filter_map(|(broker, y)| Some((partition.replica(*broker)?, *y))).collect()
+            }
+            false => block.logs.iter().map(|y| (main, *y)).collect(),
+        };
+        let lost: Vec<(Offset, Digest)> = self.flow.history.lost(self.view, lane.id).take(LOST_MAX).collect();
+        let ends = rows.iter().map(|(log, _)| log.end).chain(lost.iter().map(|(offset, _)| offset.next()));
+        let end = ends.max().unwrap_or_default();
+        let around = self.options.around.filter(|_| block.lane == self.focus.main).map(|around| Offset(around.0.saturating_add(2)));
+        let last_shown = Offset(around.unwrap_or(end).0.saturating_sub(self.options.scrolled));
+        let logs: Vec<&ReplicaView> = rows.iter().map(|(log, _)| *log).collect();
+        let shown = Shown {
+            lane,
+            partition,
+            main,
+            y: rows.iter().find(|(log, _)| log.broker == main.broker).map_or(0, |(_, y)| *y),
+            scale: Scale::new(layout.cells, (layout.log_x, layout.log_width), lane, &logs, (end, last_shown)),
+            transactions: self.transactions(lane, partition, main),
+            lost,
+        };
+        self.header(layout, block, &shown);
+        block.offsets.into_iter().for_each(|y| self.offsets(layout, &shown, y));
+        for (log, y) in rows {
+            if block.is_expanded {
+                self.replica(layout, &shown, log, y);
+            }
+            self.log(layout, (block, &shown), log, y);
+        }
+        block.readers.iter().for_each(|place| self.reader(layout, (block, &shown), *place));
+    }
+
+    fn transactions(&self, lane: &Lane, partition: &PartitionView, log: &ReplicaView) -> Option<LogTransactions> {
+        (lane.has_transactions && lane.markers.len() <= MARKERS_MAX).then(|| partition.transactions_of(log))
+    }
+
+    fn topic(&mut self, layout: &Layout, block: &Block, (lane, partition): (&Lane, &PartitionView), y: i32) {
+        let is_first = layout.blocks.first().is_some_and(|first| first.lane == block.lane);
+        let has_titles = is_first && !layout.readers.is_empty() && (layout.is_table || !layout.is_narrow);
+        let end = if has_titles { layout.reader_x - 1 } else { layout.columns - 1 };
+        let mut keys = Vec::new();
+        for (layer, key) in
+            [(Layer::Time, "retention.ms"), (Layer::Time, "message.timestamp.type"), (Layer::Keys, "cleanup.policy")]
+        {
+            keys.extend(self.focus.has(layer).then_some(key));
+        }
+        let config = |key: &str| Some(format!("{key}={}", self.flow.history.config(&lane.topic, key, self.step)?));
+        let replicas = partition.committed.as_ref().map_or(0, |facts| facts.replicas.len());
+        let mut notes: Vec<String> = keys.into_iter().filter_map(config).collect();
+        notes.extend(partition.is_deleted.then(|| "deleted".to_owned()));
+        notes.extend(config("min.insync.replicas").filter(|_| block.is_expanded));
+        notes.extend(notes.is_empty().then(|| format!("replication factor {replicas}")));
+        let name = fitting(&[format!("Topic {}", lane.topic), lane.topic.clone()], end - layout.label_x);
+        self.texts(
+            (layout.label_x, y),
+            (2, end),
+            [(name, Tone::Strong)].into_iter().chain(notes.into_iter().map(|note| (note, Tone::Dim))),
+        );
+        if is_first {
+            self.titles(layout, y, has_titles);
+        }
+    }
+
+    fn header(&mut self, layout: &Layout, block: &Block, shown: &Shown<'_>) {
+        let Shown { lane, partition, .. } = *shown;
+        let index = lane.id.partition;
+        let leader = match partition.leader() {
+            Some(log) if log.is_up => (format!("leader {}", log.broker), Tone::Plain),
+            Some(log) => (format!("leader {} down", log.broker), Tone::Bad),
+            None => ("no leader".to_owned(), Tone::Bad),
+        };
+        let tone = if self.options.selected == Some(lane.id) { Tone::Leader } else { Tone::Plain };
+        let Some(y) = block.header else {
+            let (at, end) = ((layout.label_x, shown.y), layout.log_x - 1);
+            let name = fitting(&[format!("partition {index}"), index.to_string()], end - at.0);
+            let tone = if leader.1 == Tone::Bad { Tone::Bad } else { tone };
+            self.frame.targets.push(Target::Partition { partition: lane.id, at, width: width(&name) });
+            let leader =
+                partition.leader().filter(|log| !log.is_up).map_or(leader, |log| (format!("{} down", log.broker), Tone::Bad));
+            self.texts(at, (2, end), [(name, tone), (leader.0, if leader.1 == Tone::Bad { Tone::Bad } else { Tone::Dim })]);
+            return;
+        };
+        let name = format!("partition {index}");
+        self.frame.targets.push(Target::Partition { partition: lane.id, at: (layout.label_x, y), width: width(&name) });
+        let (in_sync, all) = (partition.isr().len(), partition.committed.as_ref().map_or(0, |facts| facts.replicas.len()));
+        let sync = if all > 1 { format!("{in_sync} of {all} in sync") } else { String::new() };
+        let key = |(_, digest): &(Offset, Digest)| self.flow.history.sent.get(digest)?.record.key.as_ref().map(label);
+        let lost = match shown.lost.iter().map(key).collect::<Option<Vec<_>>>() {
+            _ if shown.lost.is_empty() => String::new(),
+            Some(keys) if keys.len() <= 2 => format!("lost: {}", some(&keys, "record")),
+            _ => format!(
+                "{}{} lost",
+                counted(shown.lost.len(), "record"),
+                if shown.lost.len() == LOST_MAX { " or more" } else { "" }
+            ),
+        };
+        let sync_tone = if in_sync < all { Tone::Bad } else { Tone::Dim };
+        let gap = if layout.is_narrow { 2 } else { 3 };
+        self.texts((layout.label_x, y), (gap, layout.columns - 1), [(name, tone), leader, (lost, Tone::Bad), (sync, sync_tone)]);
+    }
+
+    fn offsets(&mut self, layout: &Layout, shown: &Shown<'_>, y: i32) {
+        let mut free = layout.log_x;
+        let places: Vec<(Offset, i32, i32)> = match layout.cells {
+            Cells::Bar { .. } => {
+                let bases =
+                    shown.main.segments().map(|(base, _)| base).take(if layout.detail == Detail::SegmentAges { 64 } else { 1 });
+                bases.chain([shown.main.end]).filter_map(|offset| Some((offset, shown.scale.column(offset)?, 0))).collect()
+            }
+            _ => shown.scale.slots.iter().map(|slot| (slot.offset, slot.x, slot.width)).collect(),
+        };
+        for (offset, x, room) in places {
+            let room = room.max(width(&offset.to_string()));
+            if x >= free && x + room <= layout.columns {
+                self.note((x, y), room, offset.to_string(), Tone::Dim);
+                free = x + room + 1;
+            }
+        }
+        if layout.label_width > 8 && free > layout.log_x {
+            self.text((layout.log_x - 7, y), "offset", Tone::Dim);
+        }
+    }
+
+    /// Draws a replica's name and role, and the link over which it fetches from the leader.
+    fn replica(&mut self, layout: &Layout, shown: &Shown<'_>, log: &ReplicaView, y: i32) {
+        let (process, partition) = (ProcessId::Broker(log.broker), shown.partition);
+        let leader = partition.leader_id().filter(|leader| *leader != log.broker).map(ProcessId::Broker);
+        let is_assigned = partition.committed.as_ref().is_some_and(|facts| facts.replicas.contains(&log.broker));
+        let (role, tone) = match self.view.process(process).and_then(outage) {
+            _ if !is_assigned => ("removed", Tone::Dim),
+            Some(word) => (word, Tone::Bad),
+            None if log.role == Role::Offline => ("offline", Tone::Bad),
+            None if partition.leader_id() == Some(log.broker) => ("leader", Tone::Leader),
+            None if log.leads() => ("old leader", Tone::Bad),
+            None if !partition.is_in_sync(log.broker) => ("out of sync", Tone::Bad),
+            None if leader.is_some_and(|leader| self.link(process, leader) == Link::Slow) => ("slow link", Tone::Bad),
+            None => ("follower", Tone::Dim),
+        };
+        let region = self.flow.regions.iter().find(|region| !layout.is_narrow && region.machines.contains(&process));
+        let region = region.map(|region| fitting(&[&region.name], 8)).unwrap_or_default();
+        let (at, end) = ((layout.label_x, y), layout.log_x - 3);
+        self.texts(at, (1, end + 1), [(self.name(process), Tone::Strong), (region, Tone::Plain), (role.to_owned(), tone)]);
+        if log.is_up {
+            self.frame.targets.push(Target::Server { process, at, width: end - at.0 });
+        }
+        if let Some(leader) = leader.filter(|_| is_assigned) {
+            let (x, from) = (layout.log_x - 2, shown.y);
+            let path = vec![(x + 1, from), (x, from), (x, y), (x + 1, y)];
+            self.arrow((shown.lane.id, Route::Replicate(log.broker)), path, Some([leader, process]), (x, y));
+        }
+    }
+
+    fn log(&mut self, layout: &Layout, (block, shown): (&Block, &Shown<'_>), log: &ReplicaView, y: i32) {
+        self.card((layout.log_x, y), (layout.log_width, 1), if log.is_up { CardKind::Log } else { CardKind::Down });
+        let scale = &shown.scale;
+        let own = (log.broker != shown.main.broker).then(|| self.transactions(shown.lane, shown.partition, log));
+        let transactions = own.as_ref().unwrap_or(&shown.transactions).as_ref();
+        if matches!(layout.cells, Cells::Bar { .. }) {
+            self.bar(layout, (block, shown), log, y);
+        }
+        for slot in &scale.slots {
+            match log.cell(slot.offset) {
+                Some(cell) => self.record(layout, (shown, log, transactions), (*slot, y), &cell),
+                None => self.gap(layout, (shown, log), (*slot, y)),
+            }
+            if block.has_details {
+                self.detail(layout, log, (*slot, y + 1));
+            }
+        }
+        let mut markers = vec![(log.high_watermark, Marker::HighWatermark)];
+        let stable = transactions.map(|known| known.last_stable_offset(log.high_watermark));
+        markers.extend(stable.filter(|_| self.focus.has(Layer::Transactions)).map(|offset| (offset, Marker::StableOffset)));
+        if layout.detail == Detail::SegmentAges {
+            markers.extend(log.segments().take(256).map(|(base, _)| (base, Marker::Segment)));
+            self.segments(scale, log, (layout.log_x + layout.log_width, y + 1));
+        }
+        // If markers share a column, the first one is drawn.
+        let mut taken = Vec::new();
+        for (x, marker) in markers.into_iter().filter_map(|(offset, marker)| Some((scale.column(offset)?, marker))) {
+            if !taken.contains(&x) {
+                taken.push(x);
+                self.marker((x, y), marker);
+            }
+        }
+        if scale.is_cut_off() && !taken.contains(&layout.log_x) {
+            self.text((layout.log_x, y), "…", Tone::Dim);
+        }
+        let deleted = scale.nearest(log.start) - layout.log_x - 1;
+        if deleted > 0 {
+            self.put((layout.log_x + 1, y), Shape::Bar { width: deleted, fill: Fill::Deleted });
+            self.note((layout.log_x + 1, y), deleted, fitting(&["deleted", ""], deleted), Tone::Dim);
+        }
+    }
+
+    fn bar(&mut self, layout: &Layout, (block, shown): (&Block, &Shown<'_>), log: &ReplicaView, y: i32) {
+        let column = |offset: Offset| shown.scale.nearest(offset.max(log.start));
+        let (start, stored) = (column(log.start), column(log.high_watermark.min(log.end)));
+        let consumed = match block.readers.as_slice() {
+            [place] if layout.is_table => {
+                let lag = self.flow.history.lag(&self.flow.cast, self.view, (place.reader, block.lane), self.step);
+                column(Offset(shown.partition.committed_end().0.saturating_sub(lag))).min(stored)
+            }
+            _ => stored,
+        };
+        let end = if log.end > log.high_watermark { column(log.end).max(stored + 1) + 1 } else { 0 };
+        for (from, to, fill) in
+            [(start, consumed, Fill::Stored), (consumed, stored, Fill::Backlog), (stored + 1, end, Fill::Pending)]
+        {
+            if to > from {
+                self.symbols.insert(Symbol::Bar(fill));
+                self.put((from, y), Shape::Bar { width: to - from, fill });
+            }
+        }
+        let mut lost: Vec<i32> =
+            shown.lost.iter().map(|(offset, _)| column(*offset) + 1).filter(|_| log.broker == shown.main.broker).collect();
+        lost.dedup();
+        lost.into_iter().for_each(|x| self.cell((x, y), 1, (String::new(), 0), RecordState::Lost, false));
+    }
+
+    fn record(
+        &mut self,
+        layout: &Layout,
+        (shown, log, transactions): (&Shown<'_>, &ReplicaView, Option<&LogTransactions>),
+        (slot, y): (Slot, i32),
+        cell: &Cell<'_>,
+    ) {
+        let (history, id) = (&self.flow.history, shown.lane.id);
+        let is_duplicate = history.duplicates.get(&(id, cell.offset, cell.digest)).is_some_and(|since| *since <= self.step);
+        let state = match transactions.and_then(|known| known.role(cell)) {
+            Some(TransactionRole::Marker { is_commit: true }) => RecordState::CommitMarker,
+            Some(TransactionRole::Marker { is_commit: false }) => RecordState::AbortMarker,
+            Some(TransactionRole::Record(TransactionOutcome::Open)) => RecordState::Open,
+            Some(TransactionRole::Record(TransactionOutcome::Aborted)) => RecordState::Aborted,
+            _ if cell.offset >= shown.partition.committed_end() || shown.partition.is_diverged(log.broker, cell) => {
+                RecordState::Pending
+            }
+            _ if is_duplicate => RecordState::Duplicate,
+            _ if cell.is_tombstone => RecordState::Tombstone,
+            _ => RecordState::Stored,
+        };
+        let text = match cell.key {
+            _ if shown.lane.markers.contains(&cell.offset) && !history.sent.contains_key(&cell.digest) => String::new(),
+            Some(key) if shown.lane.is_internal => self.flow.names.keys(id).words(key, crate::flow::cast::LABEL_MAX),
+            Some(key) => label(key),
+            None => history.sent.get(&cell.digest).and_then(|sent| sent.record.value.as_ref()).map(label).unwrap_or_default(),
+        };
+        let is_here = |broker: Option<BrokerId>| broker.map_or(log.broker == shown.main.broker, |broker| broker == log.broker);
+        let mut is_current = false;
+        for (index, transfer) in self.transfers.iter().enumerate() {
+            if transfer.partition == id
+                && transfer.offset == Some(cell.offset)
+                && is_here(transfer.broker)
+                && transfer.digest.is_none_or(|it| it == cell.digest)
+            {
+                is_current = true;
+                self.cells.insert(index, (slot.x + slot.width / 2, y));
+            }
+        }
+        let text = self.cell_text(layout, shown.lane, (text, state), slot.width);
+        self.cell((slot.x, y), slot.width, (text, self.color(cell.key)), state, is_current);
+        self.frame.targets.push(Target::Record {
+            partition: id,
+            offset: cell.offset,
+            digest: cell.digest,
+            at: (slot.x, y),
+            width: slot.width,
+        });
+    }
+
+    /// Draws an offset at which a replica has no record.
+    fn gap(&mut self, layout: &Layout, (shown, log): (&Shown<'_>, &ReplicaView), (slot, y): (Slot, i32)) {
+        if let Some((_, digest)) = shown.lost.iter().find(|(offset, _)| *offset == slot.offset).filter(|_| log.is_up) {
+            let key = self.flow.history.sent.get(digest).and_then(|sent| sent.record.key.as_ref());
+            let text = self.cell_text(layout, shown.lane, (key.map(label).unwrap_or_default(), RecordState::Lost), slot.width);
+            self.cell((slot.x, y), slot.width, (text, self.color(key)), RecordState::Lost, false);
+        } else if (log.start..log.end).contains(&slot.offset) {
+            self.cell((slot.x, y), slot.width, (String::new(), 0), RecordState::Removed, false);
+        }
+    }
+
+    /// Returns the text of a cell: the key with a sign for the record's state, or an empty string if the state's glyph must do.
+    fn cell_text(&self, layout: &Layout, lane: &Lane, (key, state): (String, RecordState), room: i32) -> String {
+        let key = match layout.cells {
+            Cells::Keys { .. } => key,
+            _ if self.flow.is_light && lane.has_distinct_initials() => key.chars().take(1).collect(),
+            _ => return String::new(),
+        };
+        let signed = format!("{key}{}", state.glyph());
+        let texts = match state {
+            RecordState::CommitMarker => vec!["commit".to_owned()],
+            RecordState::AbortMarker => vec!["abort".to_owned()],
+            _ if key.is_empty() => Vec::new(),
+            RecordState::Stored | RecordState::Removed => vec![key],
+            RecordState::Pending => vec![format!("({key})"), key],
+            RecordState::Tombstone if layout.detail == Detail::Values => vec![key],
+            // Either all duplicates have their sign, or none has.
+            RecordState::Duplicate if lane.key_width >= room && matches!(layout.cells, Cells::Keys { .. }) => vec![key],
+            RecordState::Duplicate => vec![signed, key],
+            RecordState::Lost | RecordState::Open | RecordState::Aborted | RecordState::Tombstone => vec![signed],
+        };
+        texts.into_iter().find(|text| width(text) <= room).unwrap_or_default()
+    }
+
+    fn cell(&mut self, at: (i32, i32), width: i32, (label, color): (String, u8), state: RecordState, is_current: bool) {
+        match state {
+            RecordState::Stored => {}
+            RecordState::Pending if label.starts_with('(') => _ = self.symbols.insert(Symbol::Parentheses),
+            _ if label.is_empty() || label.ends_with(state.glyph()) => _ = self.symbols.insert(Symbol::Record(state)),
+            _ => {}
+        }
+        self.put(at, Shape::Record { width, label, color, state, is_current });
+    }
+
+    /// Draws a record's value or timestamp below its cell.
+    fn detail(&mut self, layout: &Layout, log: &ReplicaView, (slot, y): (Slot, i32)) {
+        let Some(cell) = log.cell(slot.offset) else { return };
+        let text = match (layout.detail, self.flow.history.sent.get(&cell.digest)) {
+            (Detail::Values, _) if cell.is_tombstone => {
+                self.symbols.insert(Symbol::Record(RecordState::Tombstone));
+                RecordState::Tombstone.glyph().to_string()
+            }
+            (Detail::Values, Some(sent)) => sent.record.value.as_ref().map(label).unwrap_or_default(),
+            (Detail::Timestamps, _) => log.timestamp(slot.offset).map(clock).unwrap_or_default(),
+            _ => return,
+        };
+        if width(&text) <= slot.width {
+            self.note((slot.x, y), slot.width, text, Tone::Plain);
+        }
+    }
+
+    /// Draws the age of each segment by the broker's own clock. Retention measures it from the segment's newest record.
+    fn segments(&mut self, scale: &Scale, log: &ReplicaView, (end, y): (i32, i32)) {
+        let now = wall_clock(self.view, ProcessId::Broker(log.broker));
+        let mut segments = log.segments().take(256).peekable();
+        while let Some((base, next)) = segments.next() {
+            let (Some(x), Some(newest)) = (scale.column(base), next.previous().and_then(|last| log.timestamp(last))) else {
+                continue;
+            };
+            let is_active = segments.peek().is_none();
+            let age = now.0.saturating_sub(newest.0);
+            let time = format!("{}{}", if age < 0 { "-" } else { "" }, tenths(Duration::from_millis(age.unsigned_abs())));
+            let mut texts = vec![format!("{time} old"), time];
+            if is_active {
+                texts.insert(0, format!("active, {} old", texts.last().map_or("", String::as_str)));
+            }
+            let room = if is_active { end } else { scale.nearest(next) } - x - 1;
+            if let Some(text) = texts.into_iter().find(|text| width(text) <= room) {
+                self.text((x + 1, y), text, Tone::Plain);
+            }
+        }
+    }
+}

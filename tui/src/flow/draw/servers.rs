@@ -1,0 +1,167 @@
+//! Draws the rows above the diagram, which list the brokers and controllers with their state and their clocks.
+
+use tribunal::ids::ProcessId;
+use tribunal::scenario::Layer;
+use tribunal::time::Duration;
+use tribunal::trace::view::{ProcessState, ProcessView};
+
+use super::Painter;
+use crate::flow::cast::columns;
+use crate::flow::frame::{CardKind, Target, Tone};
+use crate::flow::words::{clock, clock_error, fitting, skew, span, wall_clock, width};
+
+/// The number of columns at the right end of the first row that show the time.
+const TIME: i32 = 9;
+/// The number of columns for a broker with a clock or a response time below it.
+const DETAILED: i32 = 22;
+/// The number of recent fetch requests whose median response time is shown.
+const FETCHES: usize = 15;
+/// The maximum number of regions that get their own rows.
+const REGIONS_MAX: usize = 4;
+
+/// A heading and the servers that are listed after it.
+struct Section<'a> {
+    name: String,
+    servers: Vec<&'a ProcessView>,
+    note: String,
+}
+
+/// Returns a word for a process that is not running normally.
+pub(super) fn outage(process: &ProcessView) -> Option<&'static str> {
+    match process.state {
+        ProcessState::Down(_) | ProcessState::Halted | ProcessState::Stopped => Some("down"),
+        ProcessState::Paused => Some("paused"),
+        ProcessState::NotStarted | ProcessState::Up => None,
+    }
+}
+
+impl<'a> Painter<'a> {
+    /// Draws the servers, and returns the number of rows that they need at every step of the run.
+    pub(super) fn servers(&mut self) -> i32 {
+        let total = self.options.columns;
+        let now = self.view.at().to_string();
+        self.text((total - 1 - width(&now), 0), now, Tone::Dim);
+        let sections = self.sections();
+        let x = sections.iter().map(|section| width(&section.name).min(12)).max().unwrap_or(0) + 3;
+        let mut y = 0;
+        for section in sections {
+            self.text((1, y), fitting(&[&section.name], 12), Tone::Dim);
+            y += self.section(&section, (x, y));
+        }
+        y.max(1)
+    }
+
+    fn sections(&self) -> Vec<Section<'a>> {
+        let (flow, all) = (self.flow, self.view.processes());
+        let servers = |is_meant: &dyn Fn(ProcessId) -> bool| all.iter().filter(|it| is_meant(it.process)).collect::<Vec<_>>();
+        let is_broker = |process| matches!(process, ProcessId::Broker(_));
+        let is_controller = |process| matches!(process, ProcessId::Controller(_));
+        if (1..=REGIONS_MAX).contains(&flow.regions.len()) {
+            let section = |region: &tribunal::scenario::Region| Section {
+                name: region.name.clone(),
+                servers: servers(&|process| (is_broker(process) || is_controller(process)) && region.machines.contains(&process)),
+                note: region
+                    .distances
+                    .iter()
+                    .max_by_key(|(_, far)| **far)
+                    .map_or_else(String::new, |(to, far)| format!("{} to {to}", span(*far))),
+            };
+            return flow.regions.iter().map(section).collect();
+        }
+        let mut sections = vec![Section { name: "Brokers".to_owned(), servers: servers(&is_broker), note: String::new() }];
+        if flow.history.has_controller_faults {
+            sections.push(Section { name: "Controllers".to_owned(), servers: servers(&is_controller), note: String::new() });
+        }
+        sections
+    }
+
+    /// Draws the servers of a section, and returns the number of rows used.
+    fn section(&mut self, section: &Section<'_>, (x, y): (i32, i32)) -> i32 {
+        let history = &self.flow.history;
+        let is_narrow = self.options.columns < 64;
+        let has_brokers = section.servers.iter().any(|it| matches!(it.process, ProcessId::Broker(_)));
+        let shows_clocks = history.has_wrong_clocks && has_brokers;
+        let is_detailed = shows_clocks || (self.focus.has(Layer::Backlog) && history.has_slow_disks && has_brokers);
+        let has_controllers = section.servers.iter().any(|it| matches!(it.process, ProcessId::Controller(_)));
+        let short = if has_controllers { if is_narrow { 11 } else { 15 } } else { 11 };
+        // On a narrow screen, the details follow the name, and every server has its own row.
+        let (pitch, height) = match (is_detailed, is_narrow) {
+            (true, true) => (short + DETAILED - 2, 1),
+            (true, false) => (DETAILED + 1, 2),
+            (false, _) => (short, 1),
+        };
+        let time = if y == 0 && height == 1 { TIME } else { 0 };
+        let per_row = usize::try_from((self.options.columns - x - time) / pitch).unwrap_or(0).max(1);
+        let rows =
+            section.servers.len().div_ceil(per_row).clamp(1, if is_narrow { 3 } else { 1 + usize::from(self.options.rows > 24) });
+        let mut shown = section.servers.clone();
+        let hidden = if shown.len() > rows * per_row {
+            shown.sort_by_key(|server| outage(server).is_none() && !server.is_fenced());
+            shown.split_off(rows * per_row - 1)
+        } else {
+            Vec::new()
+        };
+        let place = |index: usize| (x + pitch * columns(index % per_row), y + height * columns(index / per_row));
+        for (index, server) in shown.iter().enumerate() {
+            let at = place(index);
+            self.server(server, at, (pitch - 1, height), is_narrow);
+            if is_detailed {
+                let (detail, tone) = if shows_clocks { self.clock(server.process) } else { self.fetch_time(server.process) };
+                self.text(if is_narrow { (at.0 + short - 1, at.1) } else { (at.0, at.1 + 1) }, fitting(&[detail], DETAILED), tone);
+            }
+        }
+        let at = place(shown.len());
+        if !hidden.is_empty() {
+            let (count, is_fine) = (hidden.len(), hidden.iter().all(|server| outage(server).is_none()));
+            let texts = [format!("{count} more{}", if is_fine { ", all up" } else { "" }), format!("{count} more")];
+            self.text(at, fitting(&texts, self.options.columns - time - at.0 - 1), Tone::Dim);
+        } else if shown.len() < rows * per_row && at.0 + width(&section.note) < self.options.columns - time {
+            self.text(at, section.note.clone(), Tone::Dim);
+        }
+        columns(rows) * height
+    }
+
+    fn server(&mut self, server: &ProcessView, at: (i32, i32), size: (i32, i32), is_narrow: bool) {
+        let is_controller = matches!(server.process, ProcessId::Controller(_));
+        let (state, tone) = match outage(server) {
+            Some(word) => (word, Tone::Bad),
+            None if is_controller && server.quorum.active.is_some() => ("active", Tone::Leader),
+            None if is_controller => ("standby", Tone::Dim),
+            None if server.is_fenced() => ("fenced", Tone::Bad),
+            None if server.state == ProcessState::NotStarted => ("off", Tone::Dim),
+            None => ("up", Tone::Good),
+        };
+        // A region lists brokers and controllers together, so a controller needs its role spelled out.
+        let state = match state {
+            "standby" if !self.flow.regions.is_empty() && !is_narrow => "controller",
+            "active" if !self.flow.regions.is_empty() && !is_narrow => "controller*",
+            other => other,
+        };
+        if state == "controller*" {
+            self.symbols.insert(super::legend::Symbol::ActiveController);
+        }
+        self.card(at, size, if outage(server).is_some() { CardKind::Down } else { CardKind::Process });
+        self.texts(at, (1, at.0 + size.0), [(self.name(server.process), Tone::Strong), (state.to_owned(), tone)]);
+        if server.is_up() {
+            self.frame.targets.push(Target::Server { process: server.process, at, width: size.0 });
+        }
+    }
+
+    fn clock(&self, process: ProcessId) -> (String, Tone) {
+        let time = clock(wall_clock(self.view, process));
+        match clock_error(self.view, process) {
+            0 => (format!("clock {time}"), Tone::Dim),
+            error => (format!("{time} ({})", skew(error)), Tone::Bad),
+        }
+    }
+
+    /// Describes the median time that a broker has recently taken to respond to its followers.
+    fn fetch_time(&self, process: ProcessId) -> (String, Tone) {
+        let all = self.flow.history.fetch_times.get(&process).map(|times| times.until(self.step)).unwrap_or_default();
+        let mut recent: Vec<Duration> = all.iter().rev().take(FETCHES).map(|(_, time)| *time).collect();
+        recent.sort_unstable();
+        recent
+            .get(recent.len() / 2)
+            .map_or((String::new(), Tone::Dim), |median| (format!("follower fetch {}", span(*median)), Tone::Plain))
+    }
+}

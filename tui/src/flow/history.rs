@@ -1,0 +1,570 @@
+//! Indexes the facts that the trace view does not keep, such as how often a record was consumed and how long a producer has waited.
+//!
+//! Invariant: every query takes a step and ignores later events, so a frame never reveals what happens next.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tribunal::error::ErrorCode;
+use tribunal::event::{
+    ApiKey, BatchFacts, ClientFact, ControllerFact, DiskFault, Event, Fact, FaultFact, FaultIndex, GroupFact, LogFact, NetworkFact,
+    Purpose, ReplicaFact, SentRecord, WorldFact, event_at,
+};
+use tribunal::ids::{BrokerSet, Digest, Offset, ProcessId, SendId, Step, TopicPartition};
+use tribunal::time::{Duration, Instant};
+use tribunal::trace::View;
+
+use super::cast::{Cast, Reader};
+use super::frame::COLORS;
+
+/// The number of times at which each reader's lag is sampled.
+const SAMPLES: u64 = 48;
+/// The maximum number of keys in a consumer's table.
+const TABLE_MAX: usize = 16;
+/// The number of offsets below a new leader's log end that are searched for lost records.
+const LOSS_SEARCHED: u64 = 1_000;
+/// The minimum time between a send and its acknowledgment that a caption calls a wait.
+pub(super) const SLOW: Duration = Duration::from_millis(250);
+
+/// A value that changes during the run.
+#[derive(Clone, Debug)]
+pub(super) struct Timeline<T>(Vec<(Step, T)>);
+
+impl<T> Default for Timeline<T> {
+    fn default() -> Self {
+        Self(Vec::new())
+    }
+}
+
+impl<T> Timeline<T> {
+    fn set(&mut self, step: Step, value: T) {
+        self.0.push((step, value));
+    }
+
+    /// Returns the entries up to and including `step`.
+    pub fn until(&self, step: Step) -> &[(Step, T)] {
+        self.0.get(..self.0.partition_point(|(at, _)| *at <= step)).unwrap_or_default()
+    }
+
+    pub fn at(&self, step: Step) -> Option<&T> {
+        self.until(step).last().map(|(_, value)| value)
+    }
+
+    fn last(&self) -> Option<&T> {
+        self.0.last().map(|(_, value)| value)
+    }
+}
+
+/// A running total.
+impl Timeline<u64> {
+    fn add(&mut self, step: Step, count: u64) {
+        self.set(step, self.last().copied().unwrap_or(0) + count);
+    }
+
+    pub fn total(&self, step: Step) -> u64 {
+        self.at(step).copied().unwrap_or(0)
+    }
+}
+
+/// A record that an application has sent.
+#[derive(Clone, Debug)]
+pub(super) struct Sent {
+    pub record: Arc<SentRecord>,
+    producer: ProcessId,
+    /// The step of the latest send, and the number of times that an application sent the same key and value.
+    step: Step,
+    sends: usize,
+    /// The offsets at which a leader appended the record, and the time of the first append.
+    stored: Vec<(TopicPartition, Offset)>,
+    pub first_stored: Option<Instant>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Key {
+    pub color: u8,
+    /// The number of distinct values that were sent with the key.
+    pub values: u32,
+    /// The producer that last wrote the key, and the partition that it wrote to.
+    partition: Option<(ProcessId, TopicPartition)>,
+}
+
+/// Something unusual about an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Remark {
+    /// A leader stored a record that its log already contained.
+    Duplicate,
+    /// A record was stored or processed after this record, which was sent later.
+    Overtaken(Digest),
+    /// The record's key was last written to this other partition.
+    KeyMoved(TopicPartition),
+    /// A record was consumed again.
+    Repeated,
+    /// A consumer's new position is this many records behind the records that were already consumed.
+    Rewound(u64),
+    /// A consumer's new position is past this many records that were never consumed.
+    Skipped(u64),
+}
+
+/// The state of a producer's sends.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Sending {
+    /// The time at which the oldest unacknowledged record was sent.
+    pub waits_since: Option<Instant>,
+    pub acknowledged: u64,
+    pub failed: u64,
+    /// The time that the latest acknowledgment took.
+    pub latency: Duration,
+}
+
+/// The progress of one reader in one partition.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Track {
+    pub position: Timeline<Offset>,
+    /// The latest offset to which the position was set explicitly. An unconsumed record below it has been skipped.
+    pub floor: Timeline<Offset>,
+    /// The steps at which each offset was consumed. The digest is unknown for external consumers.
+    consumed: BTreeMap<Offset, Vec<(Step, Option<Digest>)>>,
+}
+
+impl Track {
+    /// Returns how often a record was consumed up to `step`. If `digest` is `None`, any record at the offset counts.
+    pub fn times(&self, offset: Offset, digest: Option<Digest>, step: Step) -> usize {
+        let is_meant =
+            |(at, seen): &&(Step, Option<Digest>)| *at <= step && seen.zip(digest).is_none_or(|(one, other)| one == other);
+        self.consumed.get(&offset).map_or(0, |times| times.iter().filter(is_meant).count())
+    }
+}
+
+/// The totals of one reader over all of its partitions.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Consumption {
+    pub consumed: Timeline<u64>,
+    pub repeated: Timeline<u64>,
+    pub skipped: Timeline<u64>,
+    pub revoked: Timeline<u64>,
+    pub lag: Timeline<u64>,
+    /// The latest record of each key, as the consumer has seen it.
+    pub table: BTreeMap<Bytes, Timeline<Digest>>,
+    /// The record of each key that was sent last, among those that were consumed.
+    newest: BTreeMap<Bytes, (Step, Digest)>,
+}
+
+/// The links or the disk that a fault has affected.
+#[derive(Clone, Debug, Default)]
+pub(super) struct FaultEffect {
+    /// The one-way links that the fault has cut, on which it has dropped messages, and on which it has delayed messages.
+    pub cut: BTreeSet<(ProcessId, ProcessId)>,
+    pub lossy: BTreeSet<(ProcessId, ProcessId)>,
+    pub slow: BTreeSet<(ProcessId, ProcessId)>,
+    pub delay: Duration,
+    /// The server whose disk the fault has affected, and the way in which the disk failed.
+    pub disk: Option<(ProcessId, DiskFault)>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct History {
+    pub sent: BTreeMap<Digest, Sent>,
+    pub keys: BTreeMap<Bytes, Key>,
+    pub remarks: BTreeMap<Step, Remark>,
+    /// The producer of each appended batch.
+    pub writers: BTreeMap<Step, ProcessId>,
+    /// The steps at which a controller that reloads its log reports an existing topic as created.
+    pub reloads: BTreeSet<Step>,
+    /// The record and the time since its send, for each acknowledgment and retry.
+    pub outcomes: BTreeMap<Step, (Digest, Duration)>,
+    pub duplicates: BTreeMap<(TopicPartition, Offset, Digest), Step>,
+    /// The acknowledged records that each partition has lost, each with the step at which a leader first lacked it.
+    pub losses: BTreeMap<TopicPartition, Timeline<(Offset, Digest)>>,
+    pub sending: BTreeMap<ProcessId, Timeline<Sending>>,
+    /// A word or two about a client's current problem, or an empty string.
+    pub problems: BTreeMap<ProcessId, Timeline<&'static str>>,
+    /// The progress of each reader in each partition, by their indexes.
+    pub tracks: BTreeMap<(usize, usize), Track>,
+    pub consumption: Vec<Consumption>,
+    /// The number of records appended to each topic, by topic name.
+    pub written: BTreeMap<String, Timeline<u64>>,
+    pub configs: BTreeMap<(String, String), Timeline<Option<String>>>,
+    /// The faults that have affected a link or a disk.
+    pub faults: BTreeMap<FaultIndex, FaultEffect>,
+    /// The former ISR at each step at which the controller changed an ISR but kept the leader.
+    pub isr_changes: BTreeMap<Step, BrokerSet>,
+    /// The commits that changed a committed offset. Auto-commit also repeats unchanged offsets.
+    pub new_commits: BTreeSet<Step>,
+    /// The time that each broker took to respond to its followers' fetch requests.
+    pub fetch_times: BTreeMap<ProcessId, Timeline<Duration>>,
+    pub has_wrong_clocks: bool,
+    pub has_slow_disks: bool,
+    pub has_controller_faults: bool,
+    /// The times of the first send and of the last record that was appended or consumed.
+    pub traffic: Option<(Instant, Instant)>,
+}
+
+/// The state that is needed only while the history is built.
+struct Builder<'a> {
+    history: History,
+    events: &'a [Event],
+    cast: &'a Cast,
+    view: View,
+    pending: BTreeMap<ProcessId, BTreeMap<SendId, (Instant, Digest)>>,
+    /// The latest send of each producer that a partition has stored.
+    newest: BTreeMap<(ProcessId, TopicPartition), (Step, Digest)>,
+    lost: BTreeSet<(TopicPartition, Offset, Digest)>,
+    /// The latest fault that has hit each process.
+    latest_faults: BTreeMap<ProcessId, FaultIndex>,
+}
+
+impl History {
+    pub fn of(events: &[Event], cast: &Cast) -> Self {
+        let is_send = |event: &&Event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }));
+        let is_traffic = |event: &&Event| match &event.fact {
+            Fact::Client(ClientFact::PollReturned { poll }) => !poll.records.is_empty(),
+            Fact::Client(fact) => {
+                matches!(
+                    fact,
+                    ClientFact::SendInvoked { .. } | ClientFact::RecordProcessed { .. } | ClientFact::RecordsFetched { .. }
+                )
+            }
+            _ => false,
+        };
+        let traffic = events.iter().find(is_send).zip(events.iter().rfind(is_traffic)).map(|(first, last)| (first.at, last.at));
+        let history = Self { traffic, consumption: vec![Consumption::default(); cast.readers.len()], ..Self::default() };
+        let (pending, newest, lost, latest_faults) = Default::default();
+        let mut builder = Builder { history, events, cast, view: View::new(), pending, newest, lost, latest_faults };
+        let samples =
+            traffic.into_iter().flat_map(|(from, to)| (0..SAMPLES).map(move |nth| from.0 + to.since(from).0 / SAMPLES * nth));
+        let mut samples = samples.map(Instant).peekable();
+        for event in events {
+            builder.compare(event);
+            builder.view.apply(event);
+            builder.observe(event);
+            while samples.next_if(|at| *at <= event.at).is_some() {
+                builder.sample(event.step);
+            }
+        }
+        // A loss that no election or truncation revealed is still found at the end of the run.
+        if let Some(last) = events.last() {
+            cast.lanes.iter().for_each(|lane| builder.find_losses(lane.id, Offset::ZERO, last.step));
+        }
+        builder.history
+    }
+
+    /// Returns the number of records by which a reader is behind in a partition. For a group that has committed an offset, this is
+    /// the lag that `kafka-consumer-groups.sh` reports.
+    pub fn lag(&self, cast: &Cast, view: &View, (reader, lane): (usize, usize), step: Step) -> u64 {
+        let Some(partition) = cast.lanes.get(lane).and_then(|lane| view.partition(lane.id)) else { return 0 };
+        let committed = cast.readers.get(reader).and_then(Reader::group).and_then(|group| partition.committed_by(group));
+        let position = || self.tracks.get(&(reader, lane))?.position.at(step).copied();
+        partition.committed_end().0.saturating_sub(committed.or_else(position).unwrap_or(partition.start()).0)
+    }
+
+    pub fn config(&self, topic: &str, key: &str, step: Step) -> Option<&str> {
+        self.configs.get(&(topic.to_owned(), key.to_owned()))?.at(step)?.as_deref()
+    }
+
+    /// Returns the acknowledged records that a partition lacks at the step of `view`.
+    pub fn lost<'a>(&'a self, view: &'a View, id: TopicPartition) -> impl Iterator<Item = (Offset, Digest)> + 'a {
+        let losses = self.losses.get(&id).zip(view.step()).map(|(losses, step)| losses.until(step)).unwrap_or_default();
+        let is_lost = move |(offset, digest): &(Offset, Digest)| view.partition(id).is_some_and(|it| !it.is_kept(*offset, *digest));
+        losses.iter().map(|(_, record)| *record).filter(is_lost)
+    }
+}
+
+impl Builder<'_> {
+    /// Notes what an event changes. The view does not include the event yet.
+    fn compare(&mut self, event: &Event) {
+        match &event.fact {
+            Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
+                let before = self.view.partition(*partition).and_then(|partition| partition.committed.as_ref());
+                let before = before.filter(|before| before.leader == now.leader && before.isr != now.isr);
+                self.history.isr_changes.extend(before.map(|before| (event.step, before.isr)));
+            }
+            Fact::Controller(ControllerFact::TopicCreated { topic }) => {
+                self.history.reloads.extend(self.view.topics().iter().any(|known| known.id == topic.id).then_some(event.step));
+            }
+            Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) => {
+                let before = self.view.partition(*partition).and_then(|partition| partition.committed_by(group));
+                self.history.new_commits.extend((before.unwrap_or_default() != *offset).then_some(event.step));
+            }
+            Fact::Fault(FaultFact::FaultStruck { fault, target: Some(target) }) => _ = self.latest_faults.insert(*target, *fault),
+            _ => {}
+        }
+    }
+
+    fn observe(&mut self, event: &Event) {
+        let (step, history) = (event.step, &mut self.history);
+        match &event.fact {
+            Fact::Client(fact) => {
+                self.observe_producer(event, fact);
+                self.observe_consumer(event, fact);
+            }
+            Fact::Network(fact) => self.observe_network(event, fact),
+            Fact::Log(LogFact::RecordsAppended { partition, batch }) => self.observe_append(event, *partition, batch),
+            Fact::Log(LogFact::LogTruncated { partition, to: end, .. })
+            | Fact::Replica(ReplicaFact::BecameLeader { partition, end, .. }) => {
+                self.find_losses(*partition, Offset(end.0.saturating_sub(LOSS_SEARCHED)), step);
+            }
+            Fact::Controller(ControllerFact::TopicCreated { topic }) => {
+                for (key, value) in &topic.config {
+                    history.configs.entry((topic.name.clone(), key.clone())).or_default().set(step, Some(value.clone()));
+                }
+            }
+            Fact::Controller(ControllerFact::ConfigChanged { change }) => {
+                history.configs.entry((change.resource.clone(), change.key.clone())).or_default().set(step, change.value.clone());
+            }
+            Fact::Fault(FaultFact::LinkCut { fault, from, to }) => {
+                _ = history.faults.entry(*fault).or_default().cut.insert((*from, *to))
+            }
+            Fact::World(WorldFact::ClockJumped { .. }) => history.has_wrong_clocks = true,
+            Fact::World(WorldFact::ClockSet { offset_us, .. }) => history.has_wrong_clocks |= *offset_us != 0,
+            Fact::World(WorldFact::DiskFaulted { fault: how, .. }) => {
+                history.has_slow_disks |= *how == DiskFault::Stalled;
+                if let Some(fault) = self.latest_faults.get(&event.process) {
+                    history.faults.entry(*fault).or_default().disk = Some((event.process, *how));
+                }
+            }
+            Fact::World(fact) if fact.is_end_of_process() || matches!(fact, WorldFact::ProcessPaused {}) => {
+                history.has_controller_faults |= matches!(event.process, ProcessId::Controller(_));
+                if fact.is_end_of_process() && self.pending.remove(&event.process).is_some() {
+                    self.update_sending(event, |_| {});
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn observe_producer(&mut self, event: &Event, fact: &ClientFact) {
+        match fact {
+            ClientFact::SendInvoked { send, record, .. } => {
+                let (history, step) = (&mut self.history, event.step);
+                let sent = history.sent.entry(record.digest).or_insert_with(|| {
+                    if let Some(key) = &record.key {
+                        let color = u8::try_from(history.keys.len() % usize::from(COLORS)).unwrap_or(0);
+                        history.keys.entry(key.clone()).or_insert(Key { color, values: 0, partition: None }).values += 1;
+                    }
+                    Sent {
+                        record: Arc::clone(record),
+                        producer: event.process,
+                        step,
+                        sends: 0,
+                        stored: Vec::new(),
+                        first_stored: None,
+                    }
+                });
+                (sent.step, sent.sends, sent.producer) = (step, sent.sends + 1, event.process);
+                self.pending.entry(event.process).or_default().insert(*send, (event.at, record.digest));
+                self.update_sending(event, |_| {});
+            }
+            ClientFact::SendAcknowledged { send, digest, .. } => {
+                let waited = self.finish(event, *send);
+                self.history.outcomes.insert(event.step, (*digest, waited));
+                self.update_sending(event, |now| (now.acknowledged, now.latency) = (now.acknowledged + 1, waited));
+                self.set_problem(event.process, event.step, "");
+            }
+            ClientFact::SendUnknown { send, .. } | ClientFact::SendFailed { send, .. } => {
+                self.finish(event, *send);
+                self.update_sending(event, |now| now.failed += 1);
+            }
+            ClientFact::SendRetried { first, .. } => {
+                if let Some((at, digest)) = self.pending.get(&event.process).and_then(|pending| pending.get(first)) {
+                    self.history.outcomes.insert(event.step, (*digest, event.at.since(*at)));
+                }
+            }
+            ClientFact::TransactionReturned { code: Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch), .. } => {
+                self.set_problem(event.process, event.step, "fenced");
+            }
+            _ => {}
+        }
+    }
+
+    /// Removes a send from the pending sends, and returns how long it was pending.
+    fn finish(&mut self, event: &Event, send: SendId) -> Duration {
+        let sent = self.pending.get_mut(&event.process).and_then(|pending| pending.remove(&send));
+        sent.map_or(Duration::ZERO, |(at, _)| event.at.since(at))
+    }
+
+    fn update_sending(&mut self, event: &Event, change: impl FnOnce(&mut Sending)) {
+        let timeline = self.history.sending.entry(event.process).or_default();
+        let mut now = timeline.last().copied().unwrap_or_default();
+        now.waits_since = self.pending.get(&event.process).and_then(|pending| pending.values().next()).map(|(at, _)| *at);
+        change(&mut now);
+        timeline.set(event.step, now);
+    }
+
+    fn set_problem(&mut self, process: ProcessId, step: Step, problem: &'static str) {
+        let timeline = self.history.problems.entry(process).or_default();
+        if timeline.last().copied().unwrap_or_default() != problem {
+            timeline.set(step, problem);
+        }
+    }
+
+    fn observe_append(&mut self, event: &Event, partition: TopicPartition, batch: &BatchFacts) {
+        let (ProcessId::Broker(broker), Some(lane)) = (event.process, self.cast.lane(partition)) else { return };
+        let (history, mut written) = (&mut self.history, 0);
+        let log = self.view.partition(partition).and_then(|partition| partition.replica(broker));
+        // Two producers can send identical records, so the request is a better witness than the record.
+        let sender = match event.trail.origin.some().and_then(|step| event_at(self.events, step)).map(|request| &request.fact) {
+            Some(Fact::Network(NetworkFact::MessageDelivered { from: client @ ProcessId::Client(_), .. })) => Some(*client),
+            _ => None,
+        };
+        for record in &batch.records {
+            let Some(sent) = history.sent.get_mut(&record.digest) else { continue };
+            written += 1;
+            let producer = *history.writers.entry(event.step).or_insert(sender.unwrap_or(sent.producer));
+            let is_held = |(at, offset): &&(TopicPartition, Offset)| {
+                *at == partition
+                    && *offset < record.offset
+                    && log.and_then(|log| log.cell(*offset)).is_some_and(|it| it.digest == record.digest)
+            };
+            let is_duplicate = sent.stored.len() >= sent.sends && sent.stored.iter().filter(is_held).count() >= sent.sends;
+            sent.stored.push((partition, record.offset));
+            sent.first_stored.get_or_insert(event.at);
+            let newest = self.newest.entry((producer, partition)).or_insert((sent.step, record.digest));
+            let overtaken = (newest.0 > sent.step).then_some(Remark::Overtaken(newest.1));
+            *newest = (*newest).max((sent.step, record.digest));
+            let key = record.key.as_ref().and_then(|key| history.keys.get_mut(key));
+            let before = key.and_then(|key| key.partition.replace((producer, partition)));
+            let before = before.filter(|(writer, _)| *writer == producer).map(|(_, before)| before);
+            let moved = before.filter(|before| before.topic == partition.topic && *before != partition).map(Remark::KeyMoved);
+            if is_duplicate {
+                history.duplicates.insert((partition, record.offset, record.digest), event.step);
+            }
+            history.remarks.extend(is_duplicate.then_some(Remark::Duplicate).or(overtaken).or(moved).map(|it| (event.step, it)));
+        }
+        if written > 0 {
+            history.written.entry(lane.topic.clone()).or_default().add(event.step, written);
+        }
+    }
+
+    fn observe_consumer(&mut self, event: &Event, fact: &ClientFact) {
+        let Some((index, reader)) = self.cast.reader_of(event).and_then(|index| Some((index, self.cast.readers.get(index)?)))
+        else {
+            return;
+        };
+        match fact {
+            ClientFact::PositionSet { partition, offset, .. } => self.set_position(event.step, index, *partition, *offset),
+            ClientFact::PollReturned { poll } => {
+                self.advance(event.step, index, poll.partition, poll.position);
+                if !poll.records.is_empty() {
+                    self.set_problem(event.process, event.step, "");
+                }
+                for record in poll.records.iter().filter(|_| !reader.processes) {
+                    self.consume(event.step, index, (poll.partition, record.offset), Some(record.digest));
+                }
+            }
+            ClientFact::RecordProcessed { partition, offset, digest } => {
+                self.consume(event.step, index, (*partition, *offset), Some(*digest))
+            }
+            ClientFact::RecordsFetched { partition, from, to, .. } => {
+                self.advance(event.step, index, *partition, *to);
+                let end = self.cast.lane(*partition).map_or(0, |lane| lane.end).min(to.0);
+                (from.0..end).for_each(|offset| self.consume(event.step, index, (*partition, Offset(offset)), None));
+            }
+            ClientFact::PartitionsRevoked { partitions, .. } | ClientFact::PartitionsLost { partitions, .. } => {
+                self.history
+                    .consumption
+                    .get_mut(index)
+                    .into_iter()
+                    .for_each(|it| it.revoked.add(event.step, partitions.len() as u64));
+            }
+            ClientFact::PollOverdue { .. } => self.set_problem(event.process, event.step, "too slow"),
+            ClientFact::GroupJoined { .. } => self.set_problem(event.process, event.step, ""),
+            _ => {}
+        }
+    }
+
+    fn advance(&mut self, step: Step, reader: usize, partition: TopicPartition, position: Offset) {
+        let Some(lane) = self.cast.lane_index(partition) else { return };
+        let track = self.history.tracks.entry((reader, lane)).or_default();
+        if track.position.last() != Some(&position) {
+            track.position.set(step, position);
+        }
+    }
+
+    fn set_position(&mut self, step: Step, reader: usize, partition: TopicPartition, offset: Offset) {
+        self.advance(step, reader, partition, offset);
+        let Some((index, lane)) = self.cast.lane_index(partition).zip(self.cast.lane(partition)) else { return };
+        let track = self.history.tracks.entry((reader, index)).or_default();
+        let next = track.consumed.last_key_value().map_or(Offset::ZERO, |(last, _)| last.next());
+        let unread = offset.0.saturating_sub(next.max(track.floor.last().copied().unwrap_or_default()).0);
+        track.floor.set(step, offset);
+        // A consumer never receives markers, aborted records or compacted records, so such a gap need not be a skip.
+        if unread > 0 && !lane.has_transactions && !lane.is_compacted {
+            self.history.remarks.insert(step, Remark::Skipped(unread));
+            self.history.consumption.get_mut(reader).into_iter().for_each(|it| it.skipped.add(step, unread));
+        } else if offset < next {
+            self.history.remarks.insert(step, Remark::Rewound(track.consumed.range(offset..).count() as u64));
+        }
+    }
+
+    fn consume(&mut self, step: Step, reader: usize, (partition, offset): (TopicPartition, Offset), digest: Option<Digest>) {
+        let history = &mut self.history;
+        let (Some(lane), Some(totals)) = (self.cast.lane_index(partition), history.consumption.get_mut(reader)) else { return };
+        let track = history.tracks.entry((reader, lane)).or_default();
+        let is_repeated = track.consumed.get(&offset).is_some_and(|times| times.iter().any(|(_, seen)| *seen == digest));
+        track.consumed.entry(offset).or_default().push((step, digest));
+        totals.consumed.add(step, 1);
+        if is_repeated {
+            totals.repeated.add(step, 1);
+            history.remarks.insert(step, Remark::Repeated);
+        }
+        let Some((digest, sent)) = digest.and_then(|digest| Some((digest, history.sent.get(&digest)?))) else { return };
+        let Some(key) = &sent.record.key else { return };
+        if totals.table.len() < TABLE_MAX || totals.table.contains_key(key) {
+            totals.table.entry(key.clone()).or_default().set(step, digest);
+        }
+        let newest = totals.newest.entry(key.clone()).or_insert((sent.step, digest));
+        let is_same_producer = history.sent.get(&newest.1).is_some_and(|other| other.producer == sent.producer);
+        if newest.0 > sent.step && !is_repeated && sent.sends == 1 && is_same_producer {
+            history.remarks.insert(step, Remark::Overtaken(newest.1));
+        }
+        *newest = (*newest).max((sent.step, digest));
+    }
+
+    fn observe_network(&mut self, event: &Event, fact: &NetworkFact) {
+        let link = |sent: Step| match event_at(self.events, sent) {
+            Some(Event { process, fact: Fact::Network(NetworkFact::MessageSent { to, .. }), .. }) => Some((*process, *to)),
+            _ => None,
+        };
+        match fact {
+            NetworkFact::MessageHeld { sent, fault: Some(fault), .. }
+            | NetworkFact::MessageDropped { sent, fault: Some(fault), .. } => {
+                self.history.faults.entry(*fault).or_default().lossy.extend(link(*sent));
+            }
+            NetworkFact::MessageDelayed { sent, by_us, fault: Some(fault) } => {
+                let effect = self.history.faults.entry(*fault).or_default();
+                effect.slow.extend(link(*sent));
+                effect.delay = effect.delay.max(Duration(*by_us));
+            }
+            NetworkFact::MessageSent { message, .. }
+                if message.is_response && (message.api, message.purpose) == (ApiKey::Fetch, Purpose::Fetcher) =>
+            {
+                if let Some(request) = event.trail.origin.some().and_then(|step| event_at(self.events, step)) {
+                    self.history.fetch_times.entry(event.process).or_default().set(event.step, event.at.since(request.at));
+                }
+            }
+            NetworkFact::AccessDenied { client, .. } => self.set_problem(*client, event.step, "denied"),
+            NetworkFact::LoginRefused { client, .. } => self.set_problem(*client, event.step, "rejected"),
+            _ => {}
+        }
+    }
+
+    /// Notes the acknowledged records at or above `from` that the partition no longer has.
+    fn find_losses(&mut self, id: TopicPartition, from: Offset, step: Step) {
+        let Some(partition) = self.view.partition(id).filter(|partition| !partition.is_deleted) else { return };
+        let end = partition.acked.last().map_or(from, |(last, _)| last.next());
+        let overwritten = partition.overwritten.iter().map(|(offset, acked)| (*offset, acked));
+        for (offset, acked) in overwritten.chain(partition.acked.range(from, end.max(from))) {
+            if !partition.is_kept(offset, acked.digest) && self.lost.insert((id, offset, acked.digest)) {
+                self.history.losses.entry(id).or_default().set(step, (offset, acked.digest));
+            }
+        }
+    }
+
+    fn sample(&mut self, step: Step) {
+        for (index, reader) in self.cast.readers.iter().enumerate() {
+            let lag = reader.lanes.iter().map(|lane| self.history.lag(self.cast, &self.view, (index, *lane), step)).sum();
+            self.history.consumption.get_mut(index).into_iter().for_each(|totals| totals.lag.set(step, lag));
+        }
+    }
+}

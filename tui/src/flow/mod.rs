@@ -1,0 +1,143 @@
+//! The Flow view: producers on the left, partitions as rows of records in the middle, and consumers on the right.
+//!
+//! [`Flow::new`] reads the events of a run once. It lists the participants (`cast`), indexes what happened to each record (`history`)
+//! and chooses the steps that are worth showing (`steps`). [`Flow::frame`] then turns the trace view at any step into a
+//! [`FlowFrame`]: it decides which layers and partitions to show (`focus`), gives everything its place (`layout`) and fills those
+//! places (`draw`). [`Flow::caption`] describes a step in a sentence or two.
+//!
+//! ```text
+//! events ──▶ Flow ──▶ FlowFrame ──┬─▶ panes::flow (terminal)
+//!                                 └─▶ scene::flow (SVG)
+//! ```
+//!
+//! Invariant: the time that a frame takes depends on its size and on the number of partitions, but not on the length of the run.
+
+mod caption;
+mod cast;
+mod draw;
+mod focus;
+mod frame;
+mod history;
+mod layout;
+mod scale;
+mod steps;
+#[cfg(test)]
+mod tests;
+mod words;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tribunal::event::{Event, Names};
+use tribunal::ids::{ProcessId, Step};
+use tribunal::scenario::{Region, Scenario};
+use tribunal::trace::View;
+
+use cast::Cast;
+use focus::Script;
+pub use focus::{CellSize, FlowOptions};
+pub use frame::{ArrowState, CardKind, Fill, FlowFrame, GridPoint, Item, Marker, Move, RecordState, Shape, Target, Tone, along};
+use history::History;
+pub use steps::{FlowStep, StepKind};
+
+/// The maximum number of steps in a lesson or an animation, unless the guide alone has more stops.
+pub const STEPS_MAX: usize = 32;
+
+/// The run that a [`Flow`] shows.
+#[derive(Clone, Copy, Debug)]
+pub struct FlowInput<'a> {
+    pub events: &'a [Event],
+    pub names: &'a Names,
+    /// The scenario, which provides the lesson, the regions and the isolation levels. A trace can be shown without it.
+    pub scenario: Option<&'a Scenario>,
+    /// The step, the name and the description of each violated check.
+    pub violations: &'a [(Step, (String, String))],
+    /// Whether the run is the one that the scenario's description and guide describe, so that their text can be shown.
+    pub is_as_written: bool,
+    /// Whether to limit the number of steps to [`STEPS_MAX`] even if the scenario is not a lesson.
+    pub is_brief: bool,
+}
+
+/// The index from which the Flow view of any step of a run is computed.
+#[derive(Clone, Debug)]
+pub struct Flow {
+    names: Names,
+    cast: Cast,
+    history: History,
+    script: Script,
+    steps: Vec<FlowStep>,
+    /// Whether the run has so few records that each of them is shown and named.
+    is_light: bool,
+    /// The scenario's description, or an empty string if it does not apply to this run.
+    story: String,
+    violations: BTreeMap<Step, (String, String)>,
+    regions: Vec<Region>,
+    read_committed: BTreeSet<ProcessId>,
+}
+
+impl Flow {
+    #[must_use]
+    pub fn new(input: FlowInput<'_>) -> Self {
+        let FlowInput { events, names, scenario, is_as_written, .. } = input;
+        let cast = Cast::of(events, names);
+        let history = History::of(events, &cast);
+        let script = scenario.map(|scenario| Script::of(scenario, events, is_as_written)).unwrap_or_default();
+        let is_lesson = !script.texts.is_empty() || !script.lesson.title.is_empty();
+        let violations: Vec<Step> = input.violations.iter().map(|(step, _)| *step).collect();
+        let budget = (is_lesson || input.is_brief).then_some(STEPS_MAX);
+        let source = steps::Source { events, cast: &cast, history: &history, script: &script, violations: &violations, budget };
+        Self {
+            names: names.clone(),
+            steps: source.steps(),
+            is_light: source.is_light(),
+            story: scenario.filter(|_| is_as_written).map(|scenario| scenario.story.clone()).unwrap_or_default(),
+            violations: input.violations.iter().rev().cloned().collect(),
+            regions: scenario.map(|scenario| scenario.geography.regions.clone()).unwrap_or_default(),
+            read_committed: scenario.map(|scenario| scenario.promises().read_committed).unwrap_or_default(),
+            cast,
+            history,
+            script,
+        }
+    }
+
+    /// Returns the steps that the arrow keys and the animation visit, in order.
+    #[must_use]
+    pub fn steps(&self) -> &[FlowStep] {
+        &self.steps
+    }
+
+    /// Returns the index of the step of the view that is at this step of the run.
+    #[must_use]
+    pub fn index_of(&self, step: Step) -> Option<usize> {
+        self.steps.binary_search_by_key(&step, |it| it.step).ok()
+    }
+
+    /// Returns the lesson's title, or an empty string.
+    #[must_use]
+    pub fn title(&self) -> &str {
+        &self.script.lesson.title
+    }
+
+    /// Returns whether the run has no topic apart from internal ones, so that the view has nothing to draw by default.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.cast.lanes.iter().all(|lane| lane.is_internal)
+    }
+
+    /// Returns the number of partitions that a group has revoked since the first step, which excludes the group's startup.
+    fn revoked(&self, reader: usize, step: Step) -> u64 {
+        let (first, totals) = (self.steps.first().map_or(step, |first| first.step.min(step)), self.history.consumption.get(reader));
+        totals.map_or(0, |totals| totals.revoked.total(step) - totals.revoked.total(first))
+    }
+
+    /// Returns the diagram at `step`. `view` must be the state of the cluster at that step.
+    #[must_use]
+    pub fn frame(&self, events: &[Event], view: &View, step: Step, options: &FlowOptions) -> FlowFrame {
+        draw::frame(self, events, view, step, options)
+    }
+
+    /// Describes the step with the given index. `view` must be the state of the cluster at that step.
+    #[must_use]
+    pub fn caption(&self, events: &[Event], view: &View, index: usize) -> String {
+        caption::caption(self, events, view, index)
+    }
+}

@@ -1,0 +1,186 @@
+//! Maps the offsets of a log to columns. As logs get longer, cells shrink from keys to squares to a bar.
+
+use tribunal::ids::Offset;
+use tribunal::scenario::Layer;
+use tribunal::trace::view::ReplicaView;
+
+use super::Flow;
+use super::cast::{Lane, columns};
+use super::focus::{CellSize, Focus};
+
+/// The number of characters in a time of day.
+const TIMESTAMP: i32 = 8;
+/// The number of characters in the word `commit`.
+const MARKER_WORD: i32 = 6;
+/// The number of columns for a run of removed records that is collapsed into one slot.
+const COLLAPSED: i32 = 1;
+/// The maximum number of offsets that are examined to fill a window, which bounds the time for a long run of removed records.
+const EXAMINED_MAX: usize = 2_048;
+
+/// The way in which the records of all partitions are drawn. Every cell is preceded by one column for a marker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cells {
+    /// Cells that show the key, and cells for transaction markers.
+    Keys { width: i32, marker: i32 },
+    /// Cells that show a square or the first character of the key.
+    Squares { width: i32 },
+    /// One bar per log, on which the full width stands for `end` offsets.
+    Bar { end: u64 },
+}
+
+/// The extra row below the cells.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Detail {
+    None,
+    Values,
+    Timestamps,
+    SegmentAges,
+}
+
+impl Detail {
+    pub fn of(flow: &Flow, focus: &Focus, lanes: &[&Lane]) -> Self {
+        match () {
+            () if focus.has(Layer::Time) && lanes.iter().any(|lane| lane.has_deletions) => Self::SegmentAges,
+            () if focus.has(Layer::Time) && flow.is_light => Self::Timestamps,
+            () if focus.has(Layer::Keys) || (focus.has(Layer::Transactions) && flow.is_light) => Self::Values,
+            () => Self::None,
+        }
+    }
+}
+
+impl Cells {
+    /// Chooses the largest cells at which every log fits in `room` columns at its greatest length.
+    pub fn choose(lanes: &[&Lane], detail: Detail, (size, has_losses): (CellSize, bool), room: i32) -> Self {
+        let most = |of: fn(&Lane) -> i32| lanes.iter().map(|lane| of(lane)).max().unwrap_or(1);
+        let end = lanes.iter().map(|lane| lane.end).max().unwrap_or(0).max(1);
+        let below = match detail {
+            Detail::Values => most(|lane| lane.value_width),
+            Detail::Timestamps => TIMESTAMP,
+            Detail::None | Detail::SegmentAges => 1,
+        };
+        let (key, digits) = (most(|lane| lane.key_width), columns(end.to_string().len()));
+        // Lost and transactional records need a sign next to the key, so that their state does not depend on color.
+        let sign = i32::from(has_losses || lanes.iter().any(|lane| lane.has_transactions));
+        let keys = |padding: i32, marker: i32| Self::Keys { width: (key + padding).max(below).max(digits), marker };
+        let fits = |cells: &Self| lanes.iter().all(|lane| cells.length(lane) <= u64::try_from(room).unwrap_or(0));
+        let mut preferred =
+            [keys(4, MARKER_WORD), keys(2, MARKER_WORD), keys(1, MARKER_WORD), keys(1, 1), keys(sign, 1)].into_iter();
+        let mut squares = [3, 2, 1].into_iter().map(|width| Self::Squares { width });
+        match size {
+            CellSize::Keys => preferred.find(fits).unwrap_or(keys(2, 1)),
+            CellSize::Squares => squares.find(fits).unwrap_or(Self::Squares { width: 1 }),
+            CellSize::Bar => Self::Bar { end },
+            // Values and timestamps need wide cells, so a long log shows only its end.
+            CellSize::Fitting if matches!(detail, Detail::Values | Detail::Timestamps) => {
+                preferred.find(fits).unwrap_or(keys(sign, 1))
+            }
+            CellSize::Fitting => preferred.chain(squares).find(fits).unwrap_or(Self::Bar { end }),
+        }
+    }
+
+    fn width_at(self, lane: &Lane, offset: Offset) -> i32 {
+        match self {
+            Self::Keys { marker, .. } if lane.markers.contains(&offset) => marker,
+            Self::Keys { width, .. } | Self::Squares { width } => width,
+            Self::Bar { .. } => 0,
+        }
+    }
+
+    /// Returns the number of columns that a whole log needs, including the marker at its end.
+    pub fn length(self, lane: &Lane) -> u64 {
+        let slots = |count: u64, width: i32| count.saturating_mul(u64::try_from(width + 1).unwrap_or(1));
+        let markers = lane.markers.len() as u64;
+        match self {
+            Self::Keys { width, marker } => {
+                slots(lane.end.saturating_sub(markers), width).saturating_add(slots(markers, marker) + 1)
+            }
+            Self::Squares { width } => slots(lane.end, width).saturating_add(1),
+            Self::Bar { .. } => u64::MAX,
+        }
+    }
+}
+
+/// The columns of one record, or of a run of removed records that starts at `offset`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Slot {
+    pub offset: Offset,
+    /// The first column of the cell. The column before it is for a marker.
+    pub x: i32,
+    pub width: i32,
+}
+
+/// The columns of one partition's offsets at one step.
+#[derive(Clone, Debug)]
+pub(super) struct Scale {
+    cells: Cells,
+    x: i32,
+    room: i32,
+    pub slots: Vec<Slot>,
+    /// The offset after the last slot.
+    end: Offset,
+}
+
+impl Scale {
+    /// Lays out the offsets below `end`. If they do not all fit, the scale shows as many as it can before `last_shown`.
+    pub fn new(
+        cells: Cells,
+        (x, room): (i32, i32),
+        lane: &Lane,
+        logs: &[&ReplicaView],
+        (end, last_shown): (Offset, Offset),
+    ) -> Self {
+        let mut scale = Self { cells, x, room, slots: Vec::new(), end };
+        if matches!(cells, Cells::Bar { .. }) {
+            return scale;
+        }
+        let is_windowed = cells.length(lane) > u64::try_from(room).unwrap_or(0);
+        let is_removed = |offset: Offset| is_windowed && logs.iter().all(|log| offset < log.end && log.cell(offset).is_none());
+        let capacity = u64::try_from(room / (cells.width_at(lane, Offset(u64::MAX)) + 1)).unwrap_or(0);
+        scale.end = if is_windowed { last_shown.max(Offset(capacity.saturating_sub(1))).min(end) } else { end };
+        let (mut used, mut was_removed) = (1, false);
+        for offset in (0..scale.end.0).rev().map(Offset).take(EXAMINED_MAX) {
+            let is_gone = is_removed(offset);
+            match scale.slots.last_mut() {
+                Some(run) if is_gone && was_removed => run.offset = offset,
+                _ => {
+                    let width = if is_gone { COLLAPSED } else { cells.width_at(lane, offset) };
+                    used += width + 1;
+                    if used > room {
+                        break;
+                    }
+                    scale.slots.push(Slot { offset, x: 0, width });
+                }
+            }
+            was_removed = is_gone;
+        }
+        scale.slots.reverse();
+        let mut next = x + 1;
+        for slot in &mut scale.slots {
+            (slot.x, next) = (next, next + slot.width + 1);
+        }
+        scale
+    }
+
+    /// Returns whether there are offsets before the first slot.
+    pub fn is_cut_off(&self) -> bool {
+        self.slots.first().is_some_and(|slot| slot.offset > Offset::ZERO)
+    }
+
+    /// Returns the column for a marker in front of an offset, or `None` if the offset is outside the window.
+    pub fn column(&self, offset: Offset) -> Option<i32> {
+        if let Cells::Bar { end } = self.cells {
+            // Two columns stay free for the high watermark and for the records above it.
+            let room = u128::try_from(self.room - 3).unwrap_or(0);
+            return Some(self.x + i32::try_from((u128::from(offset.0.min(end)) * room).div_ceil(u128::from(end))).unwrap_or(0));
+        }
+        if offset >= self.end {
+            return (offset == self.end).then(|| self.slots.last().map_or(self.x, |last| last.x + last.width));
+        }
+        Some(self.slots.get(self.slots.partition_point(|slot| slot.offset <= offset).checked_sub(1)?)?.x - 1)
+    }
+
+    /// Like [`Scale::column`], but returns the nearest edge of the window for an offset outside it.
+    pub fn nearest(&self, offset: Offset) -> i32 {
+        self.column(offset.min(self.end)).unwrap_or(self.x)
+    }
+}

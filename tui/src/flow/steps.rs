@@ -1,0 +1,585 @@
+//! Reduces the events of a run to the steps that a learner cares about.
+//!
+//! Events of one kind that happen together form one step, such as two followers that fetch the same record. If the run has more steps
+//! than the budget, the least important ones are dropped. A kind loses importance each time it occurs, so the first record shows its
+//! whole way through the cluster and later records show only what is new. Under a steady load, periodic summaries replace the
+//! individual records.
+
+use std::collections::BTreeMap;
+
+use tribunal::event::{
+    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, NetworkFact, ReplicaFact, TransactionCall,
+    TransactionFact, WorldFact, event_at,
+};
+use tribunal::ids::{Digest, ProcessId, Step, TopicPartition};
+use tribunal::scenario::Layer;
+use tribunal::time::{Duration, Instant};
+
+use super::cast::Cast;
+use super::focus::Script;
+use super::history::{History, Remark, SLOW};
+
+/// The number of records above which steps summarize the traffic.
+const LIGHT_RECORDS: u64 = 30;
+/// The number of summaries in a run under load, unless the budget leaves less room.
+const SUMMARIES: usize = 10;
+/// The number of summaries for which a budget always leaves room.
+const SUMMARIES_MIN: usize = 5;
+/// The number of earlier steps that are searched for a step to merge with.
+const LOOKBACK: usize = 16;
+/// The importance below which a lesson omits a step even if its budget has room, because the step only repeats earlier ones.
+const DULL: i32 = 40;
+/// The time before the end of a run within which the guide's last stop ends the lesson.
+const ENDING: Duration = Duration::from_millis(1_100);
+/// The importance of a step that is never dropped.
+const ESSENTIAL: i32 = 10_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum StepKind {
+    Opening,
+    /// A stop of the lesson's guide.
+    Guide,
+    /// The totals at the end of the run.
+    Result,
+    /// The traffic since the previous step.
+    Summary,
+    /// A record is sent but does not reach a log soon.
+    Send,
+    Append,
+    Replicate,
+    HighWatermark,
+    Acknowledge,
+    Read,
+    Process,
+    Commit,
+    Retry,
+    /// A leader recognizes a retry and does not store it again.
+    Deduplicate,
+    SendError,
+    /// A consumer starts at a position that skips or repeats records.
+    Position,
+    /// A client, a broker or a coordinator reports an error that has no kind of its own.
+    Error,
+    Fault,
+    Heal,
+    Down,
+    Up,
+    Election,
+    Isr,
+    Loss,
+    Truncate,
+    Controller,
+    /// An operator changes a topic, a setting, an ACL or a password.
+    Admin,
+    Clock,
+    Join,
+    Leave,
+    Revoke,
+    Assign,
+    /// An application pauses or resumes fetching.
+    Pause,
+    Retention,
+    Compaction,
+    Transaction,
+    Violation,
+}
+
+impl StepKind {
+    fn importance(self) -> i32 {
+        match self {
+            Self::Opening | Self::Guide | Self::Result => ESSENTIAL,
+            Self::Violation | Self::Loss => 130,
+            Self::Down | Self::Fault => 110,
+            Self::Election | Self::Position | Self::Truncate | Self::Controller | Self::Admin | Self::Clock => 100,
+            Self::Revoke | Self::Retention | Self::Compaction | Self::Transaction | Self::Leave => 95,
+            Self::Retry | Self::Deduplicate | Self::SendError | Self::Error | Self::Up | Self::Assign | Self::Pause => 90,
+            Self::Heal | Self::Isr | Self::Join | Self::Send => 80,
+            Self::Append => 70,
+            Self::Process => 60,
+            Self::Read => 54,
+            Self::Commit => 50,
+            Self::Replicate => 48,
+            Self::Acknowledge => 46,
+            Self::HighWatermark => 44,
+            Self::Summary => 0,
+        }
+    }
+
+    /// Returns the importance that a step loses for each earlier step of the same kind.
+    fn decay(self) -> i32 {
+        match self {
+            Self::Send | Self::Retry | Self::SendError | Self::Retention => 22,
+            Self::Replicate
+            | Self::HighWatermark
+            | Self::Acknowledge
+            | Self::Read
+            | Self::Commit
+            | Self::Error
+            | Self::Position => 12,
+            _ => 5,
+        }
+    }
+
+    /// Returns whether later steps of this kind add little to the first ones.
+    fn is_repetitive(self) -> bool {
+        self.decay() > Self::Append.decay()
+    }
+
+    /// Returns whether a step of this kind can stand for its whole run in a single picture.
+    #[must_use]
+    pub fn is_turning_point(self) -> bool {
+        matches!(self, Self::Result | Self::Loss | Self::Down | Self::Revoke | Self::Retention | Self::Position)
+    }
+
+    /// Returns whether this turning point says more about a run than another one.
+    #[must_use]
+    pub fn outranks(self, other: Self) -> bool {
+        self.importance() % ESSENTIAL > other.importance() % ESSENTIAL
+    }
+
+    /// Returns whether the kind is part of a record's normal way through the cluster.
+    fn is_traffic(self) -> bool {
+        (Self::Send..=Self::Commit).contains(&self)
+    }
+
+    /// Returns the longest time between two events that can belong to the same step.
+    fn window(self) -> Duration {
+        Duration::from_millis(match self {
+            Self::Replicate => 10,
+            Self::Process => 150,
+            _ if self.is_traffic() => 30,
+            Self::Revoke | Self::Assign | Self::Join => 700,
+            Self::Compaction | Self::Error | Self::SendError => 600,
+            Self::Retention | Self::Election | Self::Isr | Self::Retry | Self::Truncate | Self::Position | Self::Transaction => 100,
+            _ => 5,
+        })
+    }
+
+    /// Returns the layer that is needed to see what happens at a step of this kind.
+    #[must_use]
+    pub fn layer(self) -> Layer {
+        match self {
+            Self::Replicate | Self::HighWatermark | Self::Election | Self::Isr | Self::Loss | Self::Truncate => Layer::Replicas,
+            Self::Join | Self::Leave | Self::Revoke | Self::Assign => Layer::Group,
+            Self::Retention | Self::Clock => Layer::Time,
+            Self::Compaction => Layer::Keys,
+            Self::Transaction => Layer::Transactions,
+            Self::Summary => Layer::Backlog,
+            _ => Layer::Base,
+        }
+    }
+}
+
+/// One step of the Flow view.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FlowStep {
+    /// The step of the run at which the view is shown.
+    pub step: Step,
+    /// The last event that the diagram includes. A fault is shown together with the link failures that directly follow it.
+    pub shown: Step,
+    pub at: Instant,
+    pub kind: StepKind,
+    /// The events that this step combines, in order.
+    pub events: Vec<Step>,
+    /// The partition of the first event, if it has one.
+    pub partition: Option<TopicPartition>,
+    /// The index of the guide stop at this step.
+    pub stop: Option<usize>,
+    /// The index of the consumer or group that the step concerns.
+    pub(super) reader: Option<usize>,
+    pub(super) remark: Option<Remark>,
+    /// The time of the first event.
+    began: Instant,
+    /// Whether the step concerns a record that is lost, duplicated or delayed.
+    is_troubled: bool,
+    /// Whether a check is violated at this step, which is therefore never dropped.
+    is_essential: bool,
+    /// The process of the first event.
+    process: ProcessId,
+}
+
+impl FlowStep {
+    fn new(event: &Event, kind: StepKind) -> Self {
+        Self {
+            step: event.step,
+            shown: event.step,
+            at: event.at,
+            kind,
+            events: vec![event.step],
+            partition: None,
+            stop: None,
+            reader: None,
+            remark: None,
+            began: event.at,
+            is_troubled: false,
+            is_essential: false,
+            process: event.process,
+        }
+    }
+
+    /// Returns a step that shows the state at an event without describing the event.
+    fn pause(event: &Event, kind: StepKind) -> Self {
+        Self { events: Vec::new(), ..Self::new(event, kind) }
+    }
+
+    /// Appends a later step to this one.
+    fn absorb(&mut self, mut later: Self) {
+        self.events.append(&mut later.events);
+        (self.step, self.at) = (later.step, later.at);
+        self.is_troubled |= later.is_troubled;
+        self.is_essential |= later.is_essential;
+    }
+
+    /// Returns what two steps must have in common to be merged or to count as a repetition.
+    fn class(&self) -> (StepKind, Option<std::mem::Discriminant<Remark>>) {
+        (self.kind, self.remark.as_ref().map(std::mem::discriminant))
+    }
+}
+
+/// The inputs from which the steps are chosen.
+pub(super) struct Source<'a> {
+    pub events: &'a [Event],
+    pub cast: &'a Cast,
+    pub history: &'a History,
+    pub script: &'a Script,
+    /// The steps at which a check is violated.
+    pub violations: &'a [Step],
+    /// The maximum number of steps, if any.
+    pub budget: Option<usize>,
+}
+
+impl Source<'_> {
+    pub fn is_light(&self) -> bool {
+        let shown = self.cast.lanes.iter().enumerate().filter(|(index, _)| self.script.ever_shows(self.cast, *index));
+        shown.map(|(_, lane)| lane.records).sum::<u64>() <= LIGHT_RECORDS
+    }
+
+    pub fn steps(&self) -> Vec<FlowStep> {
+        let Some(opening) = self.opening() else { return Vec::new() };
+        let is_light = self.is_light();
+        let mut steps = vec![FlowStep::pause(opening, StepKind::Opening)];
+        let stops: BTreeMap<Step, usize> = self.script.stops.iter().map(|stop| (stop.step, stop.index)).collect();
+        let mut losses: BTreeMap<Step, TopicPartition> = BTreeMap::new();
+        for (partition, timeline) in &self.history.losses {
+            losses.extend(timeline.until(Step(u32::MAX)).iter().map(|(step, _)| (*step, *partition)));
+        }
+        // The number of network and disk faults that are active.
+        let mut faults = 0;
+        let mut remarks: Vec<std::mem::Discriminant<Remark>> = Vec::new();
+        for event in self.events.iter().skip_while(|event| event.step <= opening.step) {
+            let mut found = self.classify(event);
+            if let Some(partition) = losses.get(&event.step) {
+                found = Some(FlowStep { partition: Some(*partition), ..FlowStep::new(event, StepKind::Loss) });
+            }
+            let is_violation = self.violations.contains(&event.step);
+            if is_violation {
+                found = Some(FlowStep { is_essential: true, ..found.unwrap_or_else(|| FlowStep::new(event, StepKind::Violation)) });
+            }
+            faults += match found.as_ref().map(|found| found.kind) {
+                Some(StepKind::Fault) => 1,
+                Some(StepKind::Heal) => -1,
+                _ => 0,
+            };
+            if let Some(index) = stops.get(&event.step) {
+                steps.push(FlowStep { stop: Some(*index), ..found.unwrap_or_else(|| FlowStep::pause(event, StepKind::Guide)) });
+                continue;
+            }
+            let Some(mut found) = found else { continue };
+            found.is_troubled |= faults > 0 && matches!(found.kind, StepKind::Replicate | StepKind::HighWatermark);
+            if found.kind.is_traffic() && !is_light && !is_violation {
+                // Under load, only the first record with each kind of remark gets a step.
+                match found.class().1.filter(|remark| !remarks.contains(remark)) {
+                    Some(remark) => remarks.push(remark),
+                    None => continue,
+                }
+            }
+            merge(&mut steps, found);
+        }
+        self.conclude(&mut steps);
+        // A lesson about rebalances needs its steps for the members, unless it also shows the backlog.
+        let layers = self.script.lesson.flow.layers.as_deref().unwrap_or_default();
+        let has_summaries = !is_light && (!layers.contains(&Layer::Group) || layers.contains(&Layer::Backlog));
+        if let Some(budget) = self.budget {
+            reduce(&mut steps, budget - if has_summaries { SUMMARIES_MIN } else { 0 });
+        }
+        if has_summaries {
+            self.summarize(&mut steps);
+        }
+        for step in &mut steps {
+            step.shown = crate::screen::recording::with_links(self.events, step.step);
+        }
+        steps
+    }
+
+    /// Returns the last event before the first record, fault or guide stop. Everything earlier is the setup of the cluster.
+    fn opening(&self) -> Option<&Event> {
+        let first =
+            tribunal::trace::fold::opening(self.events).into_iter().chain(self.script.stops.iter().map(|stop| stop.step)).min();
+        // Without records or faults, the groups and topics are all that there is to see.
+        let created = || self.events.iter().find(|event| matches!(event.fact, Fact::Replica(ReplicaFact::BecameLeader { .. })));
+        match first {
+            Some(first) => event_at(self.events, Step(first.0.saturating_sub(1))),
+            None => created().or(self.events.first()),
+        }
+    }
+
+    /// Adds the result. If the guide ends after the last event of interest, its key point stays the last step.
+    fn conclude(&self, steps: &mut Vec<FlowStep>) {
+        let is_last_stop = |step: &FlowStep| step.stop.is_some_and(|stop| self.script.is_last(stop));
+        let is_at_end = |step: &FlowStep| self.events.last().is_some_and(|last| last.at.since(step.at) <= ENDING);
+        if let Some(last) = steps.iter().position(|step| is_last_stop(step) && is_at_end(step)) {
+            steps.truncate(last + 1);
+        }
+        let key_point = steps.pop_if(|last| last.kind == StepKind::Guide && is_last_stop(last));
+        let end = key_point.as_ref().map_or(self.events.last(), |last| event_at(self.events, Step(last.step.0.saturating_sub(1))));
+        match (end, steps.last()) {
+            (Some(end), Some(last)) if end.step > last.step => steps.push(FlowStep::pause(end, StepKind::Result)),
+            _ => {}
+        }
+        steps.extend(key_point);
+    }
+
+    /// Adds summaries of the traffic, evenly spread over the time in which records are written or consumed.
+    fn summarize(&self, steps: &mut Vec<FlowStep>) {
+        let Some((from, to)) = self.history.traffic else { return };
+        let count = self.budget.map_or(SUMMARIES, |budget| budget.saturating_sub(steps.len()).min(SUMMARIES)) as u64;
+        let spacing = to.since(from).0 / count.max(1);
+        for at in (1..=count).map(|nth| Instant(from.0 + spacing * nth)) {
+            let Some(event) = self.events.get(self.events.partition_point(|event| event.at <= at).saturating_sub(1)) else {
+                continue;
+            };
+            let index = steps.partition_point(|step| step.step < event.step);
+            let is_apart = |other: &FlowStep| other.step != event.step && other.at.0.abs_diff(event.at.0) >= spacing / 8;
+            if index > 0 && steps.get(index - 1..=index).is_some_and(|around| around.iter().all(is_apart)) {
+                steps.insert(index, FlowStep::pause(event, StepKind::Summary));
+            }
+        }
+    }
+
+    /// Returns the step that an event would form on its own, or `None` if the event is routine or concerns nothing that is shown.
+    fn classify(&self, event: &Event) -> Option<FlowStep> {
+        let (kind, partition) = match &event.fact {
+            Fact::Client(fact) => self.client(event, fact)?,
+            Fact::Log(fact) => self.log(fact)?,
+            Fact::Group(fact) => self.group(event, fact)?,
+            Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, .. }) => (StepKind::HighWatermark, Some(*partition)),
+            Fact::Controller(fact) => self.controller(event, fact)?,
+            _ => (self.other(event)?, None),
+        };
+        if let Some(partition) = partition
+            && !self.script.shows(self.cast, self.cast.lane_index(partition)?, event.step)
+        {
+            return None;
+        }
+        if matches!(kind, StepKind::Replicate | StepKind::HighWatermark) && !self.script.may_show(Layer::Replicas, event.step) {
+            return None;
+        }
+        let remark = self.history.remarks.get(&event.step).copied();
+        let is_slow = self.history.outcomes.get(&event.step).is_some_and(|(_, waited)| *waited >= SLOW);
+        let losses = partition.and_then(|partition| self.history.losses.get(&partition)).map(|losses| losses.until(Step(u32::MAX)));
+        let is_doomed = |digest: Digest| losses.unwrap_or_default().iter().take(8).any(|(_, (_, lost))| *lost == digest);
+        let is_notable = match &event.fact {
+            Fact::Client(ClientFact::SendAcknowledged { digest, .. }) => is_doomed(*digest),
+            Fact::Log(LogFact::RecordsAppended { batch, .. } | LogFact::RecordsReplicated { batch, .. }) => {
+                batch.records.iter().any(|record| is_doomed(record.digest))
+            }
+            // A consumer that catches up shows what the log still contains.
+            Fact::Client(ClientFact::PollReturned { poll }) => poll.records.len() > 1,
+            _ => false,
+        };
+        let is_troubled = remark.is_some() || is_slow || is_notable;
+        Some(FlowStep { partition, remark, is_troubled, reader: self.cast.reader_of(event), ..FlowStep::new(event, kind) })
+    }
+
+    fn client(&self, event: &Event, fact: &ClientFact) -> Option<(StepKind, Option<TopicPartition>)> {
+        let processes = || self.cast.reader_of(event).and_then(|index| self.cast.readers.get(index)).is_some_and(|it| it.processes);
+        Some(match fact {
+            ClientFact::SendInvoked { partition, record, .. } => {
+                let stored = self.history.sent.get(&record.digest)?.first_stored;
+                stored.is_none_or(|stored| stored.since(event.at) >= SLOW).then_some((StepKind::Send, Some(*partition)))?
+            }
+            ClientFact::SendAcknowledged { partition, .. } => (StepKind::Acknowledge, Some(*partition)),
+            ClientFact::SendRetried { partition, .. } => (StepKind::Retry, Some(*partition)),
+            ClientFact::SendFailed { partition, .. } | ClientFact::SendUnknown { partition, .. } => {
+                (StepKind::SendError, Some(*partition))
+            }
+            // A poll of one record is followed by its processing, which says the same.
+            ClientFact::PollReturned { poll } if poll.records.len() > usize::from(processes()) => {
+                (StepKind::Read, Some(poll.partition))
+            }
+            ClientFact::RecordsFetched { partition, .. } => (StepKind::Read, Some(*partition)),
+            ClientFact::RecordProcessed { partition, .. } => (StepKind::Process, Some(*partition)),
+            ClientFact::PositionSet { partition, .. } if self.history.remarks.contains_key(&event.step) => {
+                (StepKind::Position, Some(*partition))
+            }
+            ClientFact::ReadFailed { partition, .. } | ClientFact::TruncationDetected { partition, .. } => {
+                (StepKind::Error, Some(*partition))
+            }
+            ClientFact::SendRefused { .. }
+            | ClientFact::PollOverdue { .. }
+            | ClientFact::CommitAnswered { code: Some(_), .. }
+            | ClientFact::TransactionReturned { code: Some(_), .. }
+            | ClientFact::TransactionCallRefused { .. } => (StepKind::Error, None),
+            ClientFact::TransactionReturned { call: TransactionCall::Init, .. } => (StepKind::Transaction, None),
+            ClientFact::PartitionsRevoked { partitions, .. } | ClientFact::PartitionsLost { partitions, .. } => {
+                (!partitions.is_empty()).then_some((StepKind::Revoke, None))?
+            }
+            ClientFact::PartitionsAssigned { partitions, .. } => (!partitions.is_empty()).then_some((StepKind::Assign, None))?,
+            ClientFact::PartitionsPaused { partitions } | ClientFact::PartitionsResumed { partitions } => {
+                (StepKind::Pause, partitions.first().copied())
+            }
+            _ => return None,
+        })
+    }
+
+    fn log(&self, fact: &LogFact) -> Option<(StepKind, Option<TopicPartition>)> {
+        let is_marker = |partition, offset| self.cast.lane(partition).is_some_and(|lane| lane.markers.contains(&offset));
+        let (kind, partition) = match fact {
+            LogFact::RecordsAppended { partition, batch } if !is_marker(*partition, batch.base) => (StepKind::Append, *partition),
+            LogFact::RecordsReplicated { partition, .. } => (StepKind::Replicate, *partition),
+            LogFact::BatchRecognised { partition, .. } => (StepKind::Deduplicate, *partition),
+            LogFact::LogTruncated { partition, from, to, .. } if from > to => (StepKind::Truncate, *partition),
+            LogFact::LogStartAdvanced { partition, old, new } if new > old => (StepKind::Retention, *partition),
+            LogFact::SegmentCleaned { cleaned } if !cleaned.dropped.is_empty() => (StepKind::Compaction, cleaned.partition),
+            LogFact::TransactionEnded { partition, .. } => (StepKind::Transaction, *partition),
+            _ => return None,
+        };
+        Some((kind, Some(partition)))
+    }
+
+    fn group(&self, event: &Event, fact: &GroupFact) -> Option<(StepKind, Option<TopicPartition>)> {
+        let is_external = |group| {
+            self.cast.reader_of_group(group).and_then(|it| self.cast.readers.get(it)).is_some_and(|it| it.members.is_empty())
+        };
+        Some(match fact {
+            GroupFact::MemberJoined { .. } => (StepKind::Join, None),
+            GroupFact::MemberLeft { .. } => (StepKind::Leave, None),
+            // Simulated consumers report when they receive their assignment.
+            GroupFact::AssignmentDecided { group, .. } if is_external(group) => (StepKind::Assign, None),
+            GroupFact::OffsetCommitted { partition, .. } if self.history.new_commits.contains(&event.step) => {
+                (StepKind::Commit, Some(*partition))
+            }
+            _ => return None,
+        })
+    }
+
+    fn controller(&self, event: &Event, fact: &ControllerFact) -> Option<(StepKind, Option<TopicPartition>)> {
+        Some(match fact {
+            ControllerFact::LeaderElected { partition, .. } => (StepKind::Election, Some(*partition)),
+            ControllerFact::PartitionChanged { partition, .. } if self.history.isr_changes.contains_key(&event.step) => {
+                (StepKind::Isr, Some(*partition))
+            }
+            ControllerFact::ControllerActivated { .. } => (StepKind::Controller, None),
+            ControllerFact::TopicCreated { topic }
+                if !tribunal::event::is_internal(&topic.name) && !self.history.reloads.contains(&event.step) =>
+            {
+                (StepKind::Admin, None)
+            }
+            ControllerFact::TopicDeleted { .. }
+            | ControllerFact::PartitionsAdded { .. }
+            | ControllerFact::ConfigChanged { .. }
+            | ControllerFact::ReassignmentStarted { .. }
+            | ControllerFact::ReassignmentCompleted { .. }
+            | ControllerFact::AclChanged { .. }
+            | ControllerFact::PasswordChanged { is_replaced: true, .. } => (StepKind::Admin, None),
+            _ => return None,
+        })
+    }
+
+    fn other(&self, event: &Event) -> Option<StepKind> {
+        let has_effect = |fault| self.history.faults.contains_key(fault);
+        Some(match &event.fact {
+            // Other faults have events of their own, such as a crash.
+            Fact::Fault(FaultFact::FaultStruck { fault, .. }) if has_effect(fault) => StepKind::Fault,
+            Fact::Fault(FaultFact::FaultHealed { fault, .. }) if has_effect(fault) => StepKind::Heal,
+            Fact::World(WorldFact::ProcessStopped { .. }) if matches!(event.process, ProcessId::Client(_)) => return None,
+            Fact::World(fact) if fact.is_end_of_process() => StepKind::Down,
+            Fact::World(WorldFact::ProcessPaused {}) => StepKind::Down,
+            Fact::World(WorldFact::ProcessStarted { incarnation }) if incarnation.0 > 1 => StepKind::Up,
+            Fact::World(WorldFact::ProcessResumed {}) => StepKind::Up,
+            Fact::World(WorldFact::ClockJumped { .. }) => StepKind::Clock,
+            Fact::World(WorldFact::CertificateExpired { .. } | WorldFact::CertificateRenewed { .. }) => StepKind::Admin,
+            Fact::Transaction(TransactionFact::TransactionTimedOut { .. }) => StepKind::Error,
+            Fact::Network(
+                NetworkFact::AccessDenied { is_repeated: false, .. }
+                | NetworkFact::LoginRefused { is_repeated: false, .. }
+                | NetworkFact::CertificateRefused { is_repeated: false, .. },
+            ) => StepKind::Error,
+            _ => return None,
+        })
+    }
+}
+
+/// Adds a step, or merges it with a recent step of the same class. The merged step moves to the end.
+fn merge(steps: &mut Vec<FlowStep>, mut new: FlowStep) {
+    let is_about_group = |step: &FlowStep| step.kind.layer() == Layer::Group;
+    for (index, old) in steps.iter().enumerate().rev().take(LOOKBACK) {
+        if old.stop.is_some() || new.at.since(old.at) > Duration::from_secs(1) {
+            break;
+        }
+        // Each group's rebalance has its own steps, so that the protocols can be compared.
+        let is_same_group = old.reader == new.reader || !is_about_group(&new) || new.kind == StepKind::Join;
+        let is_near = new.at.since(old.at) <= new.kind.window() && new.at.since(old.began) <= Duration::from_secs(1);
+        if old.class() == new.class() && is_same_group && is_near {
+            let mut old = steps.remove(index);
+            old.absorb(new);
+            new = old;
+            break;
+        }
+        // A step must not move past a step that it may have caused.
+        let is_commit_and_process = [old.kind.min(new.kind), old.kind.max(new.kind)] == [StepKind::Process, StepKind::Commit];
+        let is_independent = match is_about_group(old) {
+            _ if is_commit_and_process && old.reader == new.reader => false,
+            true => is_about_group(&new) && old.reader != new.reader,
+            false => old.kind.is_traffic() || matches!(old.kind, StepKind::Isr | StepKind::Election) && !new.kind.is_traffic(),
+        };
+        if !is_independent {
+            break;
+        }
+    }
+    steps.push(new);
+}
+
+/// Reduces the steps to the budget. Repetitions are dropped first, then consecutive steps of one kind are joined, and finally the least
+/// important steps are dropped.
+fn reduce(steps: &mut Vec<FlowStep>, budget: usize) {
+    // A record that appears without a caption would be a surprise, so appends are joined rather than dropped.
+    let mut ranks = importances(steps).into_iter();
+    steps.retain(|step| ranks.next().is_some_and(|rank| rank >= DULL) || !step.kind.is_repetitive());
+    for index in (1..steps.len()).rev() {
+        let is_joinable = |step: &FlowStep| step.stop.is_none() && matches!(step.kind, StepKind::Append | StepKind::Process);
+        let [earlier, later] = steps.get(index - 1..=index).unwrap_or_default() else { continue };
+        if steps.len() > budget && is_joinable(earlier) && is_joinable(later) && earlier.class() == later.class() {
+            let later = steps.remove(index);
+            steps.get_mut(index - 1).into_iter().zip([later]).for_each(|(earlier, later)| earlier.absorb(later));
+        }
+    }
+    let mut ranked: Vec<(i32, Step)> =
+        importances(steps).into_iter().zip(steps.iter()).map(|(rank, step)| (-rank, step.step)).collect();
+    ranked.sort_unstable();
+    // A long guide keeps all of its stops.
+    let essential = ranked.partition_point(|(rank, _)| *rank <= -ESSENTIAL);
+    let mut kept: Vec<Step> = ranked.into_iter().take(budget.max(essential)).map(|(_, step)| step).collect();
+    kept.sort_unstable();
+    steps.retain(|step| kept.binary_search(&step.step).is_ok());
+}
+
+fn importances(steps: &[FlowStep]) -> Vec<i32> {
+    let mut seen: Vec<(_, i32)> = Vec::new();
+    let importance = |step: &FlowStep| {
+        // Each reader's first steps, and each broker's first deletions, are new to the learner.
+        let class = (step.class(), step.is_troubled, step.reader, Some(step.process).filter(|_| step.kind == StepKind::Retention));
+        let repetitions = match seen.iter_mut().find(|(known, _)| *known == class) {
+            Some((_, count)) => std::mem::replace(count, (*count + 1).min(1_000)),
+            None => {
+                seen.push((class, 1));
+                0
+            }
+        };
+        match step.stop.is_some() || step.is_essential {
+            true => ESSENTIAL,
+            false => step.kind.importance() + if step.is_troubled { 35 } else { 0 } - repetitions * step.kind.decay(),
+        }
+    };
+    steps.iter().map(importance).collect()
+}

@@ -1,0 +1,94 @@
+//! Connects the model to the Flow view: the index of the run, the user's choices and the steps that the arrow keys visit.
+
+use std::sync::{Arc, OnceLock};
+
+use tribunal::ids::{Offset, Step};
+use tribunal::time::Duration;
+
+use super::model::Zoom;
+use super::update::beat_length;
+use super::{Model, ViewKind};
+use crate::flow::{CellSize, Flow, FlowInput, FlowOptions};
+
+/// The factor by which playback is slower in the Flow view, where every step has a caption to read.
+const PACE: u64 = 4;
+/// The number of positions at which a traveling record is drawn.
+const FLIGHT_FRAMES: u64 = 12;
+
+/// The Flow view's index of a recording. The index is built when the view is first shown.
+#[derive(Clone, Debug, Default)]
+pub struct FlowCache(OnceLock<Arc<Flow>>);
+
+impl Model {
+    /// Returns the index of the whole run. While a question hides later events, the layout still reserves their space.
+    #[must_use]
+    pub fn flow(&self) -> &Flow {
+        let recording = self.whole_recording();
+        recording.flow.0.get_or_init(|| {
+            let scenario = recording.scenario.as_deref();
+            let violated = recording.broken().map(|(step, finding)| (step, (finding.name.clone(), finding.detail.clone())));
+            Arc::new(Flow::new(FlowInput {
+                events: recording.events(),
+                names: &recording.names,
+                scenario,
+                violations: &violated.collect::<Vec<_>>(),
+                is_as_written: self.fork.is_none() && scenario.is_some_and(|scenario| scenario.settings.is_empty()),
+                is_brief: false,
+            }))
+        })
+    }
+
+    /// Returns the user's choices for a diagram of the given size.
+    #[must_use]
+    pub fn flow_options(&self, (columns, rows): (i32, i32)) -> FlowOptions {
+        let followed = self.followed.as_ref().map(|followed| followed.record);
+        let chosen = self.chosen.and_then(|index| self.recording.partitions.get(index)?.id);
+        let around = self.hand.map_or(followed.map(|record| record.offset), |hand| hand.around);
+        let by = self.hand.map_or(0, |hand| hand.by);
+        FlowOptions {
+            columns,
+            rows,
+            selected: followed.map(|record| record.partition).or(chosen),
+            toggled: self.layers.clone(),
+            cells: match self.zoom {
+                Zoom::Fitting => CellSize::Fitting,
+                Zoom::Keys => CellSize::Keys,
+                Zoom::Compact | Zoom::Dense => CellSize::Squares,
+                Zoom::Whole => CellSize::Bar,
+            },
+            around: around.map(|around| Offset(around.0.saturating_add_signed(by.max(0)))),
+            scrolled: by.min(0).unsigned_abs(),
+        }
+    }
+
+    /// Returns whether the arrow keys and playback move through the steps of the Flow view.
+    #[must_use]
+    pub fn steps_through_flow(&self) -> bool {
+        self.shows == ViewKind::Flow && !self.flow().steps().is_empty()
+    }
+
+    /// Returns the first step of the Flow view after `step`, unless a question hides it.
+    pub(super) fn flow_step_after(&self, step: Step) -> Option<Step> {
+        let steps = self.flow().steps();
+        steps.get(steps.partition_point(|it| it.step <= step)).map(|it| it.step).filter(|next| *next <= self.recording.last())
+    }
+
+    pub(super) fn flow_step_before(&self, step: Step) -> Option<Step> {
+        let steps = self.flow().steps();
+        Some(steps.get(steps.partition_point(|it| it.step < step).checked_sub(1)?)?.step)
+    }
+
+    /// Returns the time for which playback shows each step.
+    pub(super) fn step_length(&self) -> Duration {
+        Duration(beat_length(self.speed).0 * if self.shows == ViewKind::Flow { PACE } else { 1 })
+    }
+
+    /// Returns how far the records of the current step have traveled, in thousandths of their way. They travel during the first
+    /// third of a step's playback.
+    #[must_use]
+    pub fn flight(&self) -> Option<i64> {
+        let frame = self.waited.0 * 3 * FLIGHT_FRAMES / self.step_length().0.max(1);
+        let is_flying = self.is_playing && self.shows == ViewKind::Flow && frame < FLIGHT_FRAMES;
+        is_flying.then(|| i64::try_from(frame * 1_000 / (FLIGHT_FRAMES - 1)).unwrap_or(0))
+    }
+}
