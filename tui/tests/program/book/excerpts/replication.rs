@@ -150,7 +150,7 @@ pub const REPLICATION: &[Excerpt] = &[
     ),
     excerpt(
         "07-frame-kept.txt",
-        "watch 07-truncate-hw --at 3.358s --snapshot 80x24 --set truncation=kip-279",
+        "watch 07-truncate-hw --at 3.358s --view logs --snapshot 80x24 --set truncation=kip-279",
         &[("─ truncation=high-watermark · orders-0", "doomed"), ("─ truncation=kip-279 · orders-0", "b3 leader")],
     ),
     excerpt("07-verdict.txt", "run 07-truncate-hw --long", &[("acks-all-durable violated at", "  Replay ")]),
