@@ -17,6 +17,7 @@ mod chapters;
 mod excerpts;
 mod glossary;
 mod museum;
+mod questions;
 mod quotes;
 mod reference;
 use excerpts::{CHAPTERS, Excerpt};

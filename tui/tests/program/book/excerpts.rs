@@ -9,6 +9,7 @@ mod groups;
 mod learn;
 mod one_log;
 mod practice;
+mod questions;
 mod regions;
 mod replication;
 mod time_and_keys;
@@ -44,6 +45,7 @@ pub const CHAPTERS: &[&[Excerpt]] = &[
     applications::APPLICATIONS,
     regions::REGIONS,
     found::FOUND,
+    questions::QUESTIONS,
 ];
 
 pub const fn excerpt(file: &'static str, command: &'static str, keep: Keep) -> Excerpt {

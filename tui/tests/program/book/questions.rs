@@ -1,0 +1,171 @@
+//! Tests the pages of common questions and error messages. Each entry's commands are read from the page and run, and their output
+//! must show the error or fact that the entry describes.
+//!
+//! A shell session is a block of commands followed by a block below `<!-- shell output -->`. `UPDATE_BOOK=1` regenerates it.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
+use std::process::{Command, Stdio};
+
+use tribunal_wire::messages::metadata::{MetadataRequest, MetadataResponse};
+
+use super::{book, compare, links, report, root, text, tidy, tribunal, words};
+use crate::serve::Client;
+
+const PAGES: [&str; 2] = ["questions.md", "error-messages.md"];
+
+/// The text between a shell session's commands and its output.
+const SHELL_OUTPUT: &str = "```\n\nThe shell prints:\n<!-- shell output -->\n```text\n";
+
+/// A phrase from each entry's heading, and the texts that the entry's commands must print, in this order.
+const FACTS: &[(&str, &[&str])] = &[
+    ("Docker", &["advertised localhost:29092", "advertised localhost:29093", "advertised localhost:29094"]),
+    ("empty", &["orders-0 at offset 1", "low_watermark: 2", "Processed a total of 0 messages", "orders-0 at offset 2"]),
+    ("large messages", &["appends offset 1 to photos-0", "reads offset 1 of photos-0", "no record was lost, rejected"]),
+    ("count", &["orders:0:0", "orders:0:3", "Processed a total of 2 messages"]),
+    ("replication factor", &["adding b2, b3; removing none", "Replicas: b1,b2,b3 Isr: b1,b2,b3", "no record was lost, rejected"]),
+    ("one topic or many", &["to placed-0", "to canceled-0", "reads offset 0 of canceled-0", "reads offset 0 of placed-0"]),
+    (
+        "request and reply",
+        &["sends \"id-17\" to requests-0", "sends \"id-17\" to replies-0", "reads offset 0 of replies-0 (id-17)"],
+    ),
+    ("dead letter queue", &["to orders-retry-0 in epoch 0 (Carol)", "finishes processing offset 3 of orders-0"]),
+    ("RabbitMQ", &["bank ⇐ reads offset 3", "audit ⇐ reads offsets 0 to 3", "audit ⇐ reads offsets 0 to 3"]),
+    ("LEADER_NOT_AVAILABLE", &["Leader: none", "ERROR LEADER_NOT_AVAILABLE"]),
+    ("not present in metadata", &["3.000s  shop     cannot queue a record: REQUEST_TIMED_OUT"]),
+    ("Expiring N record(s)", &["does not know whether \"Bob\" was written to payments-0: REQUEST_TIMED_OUT"]),
+    ("CommitFailedException", &["exceeds max.poll.interval.ms", "fails to commit", "UNKNOWN_MEMBER_ID", "read more than once"]),
+    ("NOT_ENOUGH_REPLICAS", &["Isr: 1\t", "ERROR NOT_ENOUGH_REPLICAS", "b2: restarted", "orders-0 at offset 0"]),
+    ("OffsetOutOfRangeException", &["Fetch request for orders-0: OFFSET_OUT_OF_RANGE", "position out of range", "records skipped"]),
+    ("RecordTooLargeException", &["cannot queue a record: MESSAGE_TOO_LARGE", "Produce request for photos-0: MESSAGE_TOO_LARGE"]),
+    (
+        "ProducerFencedException",
+        &["new  ⇒ calls initTransactions", "abort marker", "commitTransaction for billing: PRODUCER_FENCED"],
+    ),
+];
+
+#[test]
+fn the_commands_of_every_entry_show_its_error_or_fact() {
+    let entries = entries();
+    for (phrase, _) in FACTS {
+        assert_eq!(
+            entries.iter().filter(|(heading, _)| heading.contains(phrase)).count(),
+            1,
+            "one heading must contain {phrase:?}"
+        );
+    }
+    let wrong: Vec<String> = entries.iter().filter_map(|(heading, body)| check(heading, body).err()).collect();
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn an_entry_fails_without_a_command_or_with_a_command_that_shows_something_else() {
+    let entry = |command: &str| check("CommitFailedException", &format!("```sh\n{command}\n```\n"));
+    assert_eq!(entry("tribunal run 09-slow-poll"), Ok(()));
+    assert!(entry("").is_err_and(|error| error.contains("has no command")));
+    // The page names this setting as the fix.
+    let fixed = "run 09-slow-poll --set consumer.c1.max.poll.records=5";
+    assert!(entry(&format!("tribunal {fixed}")).is_err_and(|error| error.contains("does not show")));
+    let printed = text(&tribunal(fixed));
+    assert!(printed.contains("violated no check") && !printed.contains("commit failed"), "{printed}");
+    assert!(check("A new question", "```sh\ntribunal run 09-slow-poll\n```\n").is_err_and(|error| error.contains("FACTS")));
+}
+
+#[test]
+fn every_entry_has_advice_and_a_link_to_a_chapter_and_every_error_is_quoted() {
+    for (heading, body) in entries() {
+        assert!(body.contains("**Fix:**") || body.contains("**Recommendation:**"), "{heading} has no fix");
+        let is_chapter = |target: &String| target.contains(".md") && !PAGES.iter().any(|page| target.starts_with(page));
+        assert!(links(&body).iter().any(is_chapter), "{heading} links to no chapter");
+        // The search index omits code blocks, so a message can be found only if it is in a block quote.
+        assert!(heading.contains('?') || body.contains("\n> `org.apache.kafka."), "{heading} quotes no message");
+    }
+}
+
+#[test]
+fn every_shell_session_prints_what_the_page_shows() {
+    let mut wrong = Vec::new();
+    for page in PAGES {
+        let path = book().join(page);
+        let shown = fs::read_to_string(&path).expect("the page exists").replace("\r\n", "\n");
+        let mut wanted = String::new();
+        let mut rest = shown.as_str();
+        while let Some((before, after)) = rest.split_once(SHELL_OUTPUT) {
+            wanted += &format!("{before}{SHELL_OUTPUT}{}```", tidy(&shell(last_block(before))));
+            rest = after.split_once("```").expect("the output block ends").1;
+        }
+        assert!(!wanted.is_empty(), "{page} has no shell session");
+        compare(&path, &(wanted + rest), &mut wrong);
+    }
+    report(&wrong);
+}
+
+/// Returns the heading and the text of each entry on both pages.
+fn entries() -> Vec<(String, String)> {
+    let pages = PAGES.map(|page| fs::read_to_string(book().join(page)).expect("the page exists").replace("\r\n", "\n"));
+    let sections = pages.iter().flat_map(|page| page.split("\n## ").skip(1));
+    sections
+        .map(|section| section.split_once('\n').unwrap_or((section, "")))
+        .map(|(heading, body)| (heading.into(), body.into()))
+        .collect()
+}
+
+/// Runs an entry's commands and compares their output with the entry's facts.
+fn check(heading: &str, body: &str) -> Result<(), String> {
+    let mut outputs = Vec::new();
+    for command in body.lines().filter_map(|line| line.strip_prefix("tribunal ")) {
+        outputs.push(if command.starts_with("serve ") { advertised(command) } else { text(&tribunal(command)) });
+    }
+    outputs.extend(body.split_once(SHELL_OUTPUT).map(|(before, _)| shell(last_block(before))));
+    if outputs.is_empty() {
+        return Err(format!("{heading} has no command"));
+    }
+    let (_, facts) = FACTS.iter().find(|(phrase, _)| heading.contains(phrase)).ok_or(format!("add {heading} to FACTS"))?;
+    let printed = outputs.concat();
+    let mut rest = printed.as_str();
+    for fact in *facts {
+        rest = rest.split_once(fact).ok_or_else(|| format!("{heading}: the output does not show {fact:?}:\n{printed}"))?.1;
+    }
+    Ok(())
+}
+
+/// Returns the content of the unclosed code block at the end of `text`.
+fn last_block(text: &str) -> &str {
+    text.rsplit_once("```text\n").expect("a block of commands precedes the output").1
+}
+
+/// Runs a script in `tribunal shell` and returns its output.
+fn shell(script: &str) -> String {
+    let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+    program.arg("shell").current_dir(root()).env("LANG", "C.UTF-8").env("NO_COLOR", "1");
+    let mut child = program.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the binary was built");
+    child.stdin.take().expect("the input is a pipe").write_all(script.as_bytes()).expect("the shell reads its input");
+    text(&child.wait_with_output().expect("the shell exits"))
+}
+
+/// Runs a `serve` command on a free port instead of 9092, and returns one line for each broker in its metadata response.
+fn advertised(command: &str) -> String {
+    assert!(command.contains("--port 9092"), "`{command}` must name its port");
+    // `--port 0` does not work here, because `serve` prints only the advertised addresses. If another process takes one of the
+    // three ports first, `serve` exits and the test tries other ports.
+    for _ in 0..20 {
+        let free = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr()).expect("a port is free");
+        let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+        program.args(words(&command.replace("--port 9092", &format!("--port {}", free.port()))));
+        let mut child = program.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the binary was built");
+        let mut output = BufReader::new(child.stdout.take().expect("the output is a pipe")).lines();
+        let is_ready = output.any(|line| line.is_ok_and(|line| line.starts_with("ready: ")));
+        let metadata = || Client::connect(&free.to_string()).ask::<MetadataResponse>(3, 12, 9, &MetadataRequest::default());
+        let response = is_ready.then(metadata);
+        // Ignore errors, because the process may have exited already.
+        drop(child.kill());
+        drop(child.wait());
+        if let Some(response) = response {
+            let mut brokers = response.expect("the broker responds").brokers;
+            brokers.sort_by_key(|broker| broker.port);
+            return brokers.iter().map(|broker| format!("advertised {}:{}\n", broker.host, broker.port)).collect();
+        }
+    }
+    panic!("`{command}` did not start");
+}
