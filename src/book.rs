@@ -28,6 +28,25 @@ pub fn contents() -> impl Iterator<Item = Entry> {
     })
 }
 
+/// Returns the page under which the table of contents lists the page `name`, or `None` if `name` is not indented there.
+#[must_use]
+pub fn parent(name: &str) -> Option<&'static str> {
+    let mut outer = None;
+    for line in SUMMARY.lines() {
+        let Some(listed) = line.strip_suffix(".md)").and_then(|line| line.rsplit_once("](")).map(|(_, listed)| listed) else {
+            continue;
+        };
+        let is_indented = line.starts_with(' ');
+        if listed == name {
+            return outer.filter(|_| is_indented);
+        }
+        if !is_indented {
+            outer = Some(listed);
+        }
+    }
+    None
+}
+
 /// A redirect for a page that was renamed or merged into another page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MovedPage {

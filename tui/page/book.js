@@ -1,4 +1,4 @@
-// The script of the book's pages: the search box, and the way on from a page that has moved. `tui/src/site/search.rs` makes the index.
+// The script of the book's pages: the search box, the sidebar, and redirects from moved pages. `tui/src/site/search.rs` makes the index.
 "use strict";
 
 const RESULTS_MAX = 8;
@@ -113,9 +113,45 @@ function beginSearch(form, root) {
   });
 }
 
+/** Marks the section that is being read in the sidebar's outline, and keeps that entry in view. */
+function followReader(sidebar) {
+  const page = sidebar.querySelector('[aria-current="page"]');
+  const links = [...sidebar.querySelectorAll("#outline a")];
+  const headings = links.map((link) => document.getElementById(link.getAttribute("href").slice(1)));
+  const margin = 96;
+  let marked;
+  // Scroll only the sidebar. `scrollIntoView` could also move the text.
+  const reveal = (link) => {
+    const [outer, inner] = [sidebar, link].map((element) => element.getBoundingClientRect());
+    if (inner.height === 0) return;
+    sidebar.scrollTop += Math.min(inner.top - outer.top - margin, Math.max(0, inner.bottom - outer.bottom + margin));
+  };
+  const revealPage = () => [links.at(-1), page, marked].filter(Boolean).forEach(reveal);
+  const mark = () => {
+    const tops = headings.map((heading) => heading.getBoundingClientRect().top);
+    // The last headings may never reach the top of the window. At the end of the page, mark the linked heading or the last one.
+    const isAtEnd = scrollY > 0 && scrollY + innerHeight >= document.documentElement.scrollHeight - 1;
+    const linked = links.findIndex((link, index) => link.hash === location.hash && tops[index] >= 0);
+    const next = isAtEnd ? links.at(linked) : links[tops.findLastIndex((top) => top <= margin)];
+    if (next === marked) return;
+    marked?.removeAttribute("aria-current");
+    marked = next;
+    marked?.setAttribute("aria-current", "location");
+    reveal(marked ?? page);
+  };
+  ["scroll", "resize", "hashchange", "load"].forEach((name) => addEventListener(name, mark, { passive: true }));
+  sidebar.addEventListener("toggle", revealPage);
+  links.forEach((link) => link.addEventListener("click", () => sidebar.togglePopover?.(false)));
+  mark();
+  revealPage();
+}
+
 // A picture within an `img` element does not learn of the reader's wish for less motion.
 if (matchMedia("(prefers-reduced-motion: reduce)").matches) document.querySelectorAll("img").forEach((image) => (image.src += "#still"));
 
 const moved = document.getElementById("moved");
 if (moved) location.replace(moved.hash ? moved.href : moved.href + location.hash);
-else beginSearch(document.getElementById("search"), document.currentScript.src);
+else {
+  beginSearch(document.getElementById("search"), document.currentScript.src);
+  followReader(document.getElementById("chapters"));
+}

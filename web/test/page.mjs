@@ -42,6 +42,27 @@ async function click(label) {
   for (const type of ["mousePressed", "mouseReleased"]) await browser.call("Input.dispatchMouseEvent", { type, x, y, button: "left", clickCount: 1 });
 }
 
+/** Opens a page of the book and waits until it has loaded. */
+async function read(page) {
+  await open("about:blank");
+  await open(new URL(`book/${page}`, address).href);
+  await until("document.readyState === 'complete' && document.getElementById('chapters')");
+}
+
+/** Returns an expression that is true if an element is visible in the window and is not covered. */
+const inView = (selector) => `((element) => {
+  const { left, top, width, height } = element.getBoundingClientRect();
+  return element.contains(document.elementFromPoint(left + width / 2, top + height / 2));
+})(document.querySelector(${JSON.stringify(selector)}))`;
+
+/** Clicks an element with the mouse, which also works when the page's scripts are disabled. */
+async function tap(selector) {
+  await until(inView(selector));
+  const { x, y, width, height } = await run(`document.querySelector(${JSON.stringify(selector)}).getBoundingClientRect().toJSON()`);
+  const place = { x: x + width / 2, y: y + height / 2, button: "left", clickCount: 1 };
+  for (const type of ["mousePressed", "mouseReleased"]) await browser.call("Input.dispatchMouseEvent", { type, ...place });
+}
+
 /** A key, until the frame after it is drawn. Returns the milliseconds. */
 const step = (name) => run(`(async () => {
   const from = performance.now();
@@ -351,6 +372,66 @@ const tests = {
     const chosen = await run("document.activeElement.href");
     await key("Enter");
     await until(`location.href === ${JSON.stringify(chosen)}`);
+  },
+
+  async "the book's sidebar shows the current page and follows the section that is being read"() {
+    await read("museum/s16-epoch-cleaned-away.html");
+    await until(inView("nav [aria-current=page]"));
+    assert.equal(await run("scrollY"), 0, "only the sidebar scrolls");
+    await read("13-transactions.html");
+    const sections = await run("[...document.querySelectorAll('main h2, main h3')].map((heading) => heading.id)");
+    assert.ok(sections.length > 5);
+    const marked = "[...document.querySelectorAll('#outline [aria-current]')].map((link) => link.hash).join()";
+    assert.equal(await run(marked), "");
+    for (const id of [...sections, sections[0]]) {
+      await run(`document.getElementById("${id}").scrollIntoView()`);
+      await until(`${marked} === "#${id}" && ${inView("#outline [aria-current]")}`);
+    }
+    await picture("book-sidebar");
+  },
+
+  async "on a phone, the book's sidebar opens from a button, with or without scripts"() {
+    await browser.size(390, 844);
+    try {
+      for (const isDisabled of [false, true]) {
+        await browser.call("Emulation.setScriptExecutionDisabled", { value: isDisabled });
+        await read("06-lost-ack.html#the-verdict");
+        assert.equal(await run("document.getElementById('search').hidden"), isDisabled);
+        assert.equal(await run("document.getElementById('chapters').checkVisibility()"), false);
+        assert.ok(await run("document.documentElement.scrollWidth <= innerWidth"), "the page does not scroll sideways");
+        await tap(".menu button");
+        await tap('#outline a[href="#predict-first"]');
+        if (isDisabled) await tap(".menu button");
+        await until(`!document.getElementById("chapters").checkVisibility() && ${inView("#predict-first")}`);
+        const answer = "#predict-first ~ details:not(.rest)";
+        const visible = () => run(`["${answer} li", "#the-trace + p"].map((part) => document.querySelector(part).checkVisibility())`);
+        assert.deepEqual(await visible(), [false, true], "only the answer is hidden");
+        await tap(`${answer} summary`);
+        assert.deepEqual(await visible(), [true, true]);
+      }
+    } finally {
+      await browser.call("Emulation.setScriptExecutionDisabled", { value: false });
+      await browser.size(1280, 800);
+    }
+  },
+
+  async "the book's highlighted code is legible in both color schemes"() {
+    const luminance = (color) => {
+      const channels = color.match(/\d+/g).map((value) => ((value / 255 + 0.055) / 1.055) ** 2.4);
+      return 0.2126 * channels[0] + 0.7152 * channels[1] + 0.0722 * channels[2] + 0.05;
+    };
+    await read("06-lost-ack.html#the-source-code");
+    for (const scheme of ["light", "dark"]) {
+      await browser.scheme(scheme);
+      const ground = luminance(await run("getComputedStyle(document.querySelector('pre')).backgroundColor"));
+      const colors = await run("[...new Set([...document.querySelectorAll('pre, pre span')].map((token) => getComputedStyle(token).color))]");
+      assert.equal(colors.length, 7, "plain text and each of the six roles have different colors");
+      for (const color of colors) {
+        assert.ok(Math.max(luminance(color) / ground, ground / luminance(color)) >= 4.5, `${color} has too little contrast (${scheme})`);
+      }
+      await picture(`book-code-${scheme}`);
+    }
+    await browser.call("Emulation.setEmulatedMedia", { features: [] });
   },
 
   // It only measures. The story has three brokers and six partitions.

@@ -1,10 +1,11 @@
-//! Renders the code blocks of a book page. A terminal UI frame becomes a color image, long code is collapsed after its first lines,
-//! and all other blocks are left unchanged.
+//! Renders the code blocks of a book page. A terminal UI frame becomes a color image, code is highlighted, and long code is
+//! collapsed after its first lines.
 
 use std::fmt::Write;
 
 use ratatui_core::layout::Size;
 
+use super::highlight;
 use crate::export::Format;
 use crate::markup;
 use crate::page::link::FrameLink;
@@ -17,25 +18,27 @@ const SEEN: usize = 5;
 /// The maximum number of lines in a code block that is not collapsed. Collapsing a shorter block would save no space.
 const WHOLE: usize = 10;
 
-/// Renders a fenced code block as HTML. If the block shows a terminal UI frame, `frame` is the link that reproduces the frame.
-pub(super) fn block(language: &str, text: &str, frame: Option<&FrameLink>) -> String {
+/// Renders a fenced code block as HTML. If the block shows a terminal UI frame, `frame` is the link that reproduces the frame. A long
+/// listing is collapsed only if `may_fold` is set.
+pub(super) fn block(language: &str, text: &str, frame: Option<&FrameLink>, may_fold: bool) -> String {
     if let Some(picture) = frame.and_then(|link| picture(link, text)) {
         return picture;
     }
     let class = if language.is_empty() { String::new() } else { format!(" class=\"language-{}\"", markup::attribute(language)) };
-    let lines: Vec<&str> = text.split_inclusive('\n').collect();
-    if !matches!(language, "rust" | "toml") || lines.len() <= WHOLE {
-        return format!("<pre><code{class}>{}</code></pre>\n", markup::content(text));
+    let html = highlight::html(language, text);
+    let lines: Vec<&str> = html.split_inclusive('\n').collect();
+    if !may_fold || !matches!(language, "rust" | "toml") || lines.len() <= WHOLE {
+        return format!("<pre><code{class}>{html}</code></pre>\n");
     }
     // The visible part of a collapsed code block should not end with a blank line.
     let seen = (1..=SEEN).rev().find(|count| lines.get(count - 1).is_some_and(|line| !line.trim().is_empty())).unwrap_or(SEEN);
     let (seen, rest) = lines.split_at(seen);
-    let mut folded = format!("<pre class=\"folded\"><code{class}>{}</code></pre>\n", markup::content(&seen.concat()));
+    let mut folded = format!("<pre class=\"folded\"><code{class}>{}</code></pre>\n", seen.concat());
     let _ = write!(
         folded,
         "<details class=\"rest\"><summary>{} more lines</summary>\n<pre><code{class}>{}</code></pre>\n</details>\n",
         rest.len(),
-        markup::content(&rest.concat()),
+        rest.concat(),
     );
     folded
 }

@@ -4,13 +4,15 @@
 //! version. mdBook renders the same pages with the same URLs and anchors. A page that has moved leaves a redirect to its new
 //! location.
 //!
-//! To let readers make a prediction first, the rest of a chapter is collapsed, starting at the heading after "Predict first".
+//! The renderer folds no prose. A page hides an answer with a `details` element, which mdBook and code hosting sites also support.
 //!
 //! If the interactive web page ([`crate::page`]) is available, each command that runs a scenario is followed by a link that opens
 //! the run there.
 
 mod blocks;
+mod highlight;
 mod search;
+mod sidebar;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -21,6 +23,7 @@ use tribunal::scenario::embedded;
 use crate::markup;
 use crate::page::link::FrameLink;
 use crate::page::picture::PICTURE;
+use sidebar::{Heading, Sidebar};
 
 /// Encodes an SVG image as a data URL.
 fn data_address(svg: &str) -> String {
@@ -99,7 +102,8 @@ fn page(name: &str, markdown: &str, beside: Beside<'_>) -> String {
     let title = title_of(name);
     let mut body = String::new();
     let runs = beside.page.map(|page| markup::attribute(&format!("{root}{page}")));
-    html::push_html(&mut body, events(markdown, runs.as_deref()).into_iter());
+    let (events, headings) = events(markdown, runs.as_deref());
+    html::push_html(&mut body, events.into_iter());
     let start =
         runs.map(|page| format!("<a class=\"start\" href=\"{page}\">Animation, scenarios and exercises</a>\n")).unwrap_or_default();
     let script = beside.script.map_or_else(String::new, |script| format!("<script src=\"{script}\" defer></script>\n"));
@@ -108,10 +112,11 @@ fn page(name: &str, markdown: &str, beside: Beside<'_>) -> String {
         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
         <title>{title} · Tribunal</title>\n<link rel=\"stylesheet\" href=\"{root}{STYLE}\">\n\
         <script src=\"{root}{SCRIPT}\" defer></script>\n{script}</head>\n<body>\n\
-        <main>\n<a class=\"menu\" href=\"#chapters\">Chapters</a>\n{start}{form}{body}{neighbours}</main>\n{contents}</body>\n</html>\n",
+        {menu}<main>\n{start}{form}{body}{neighbours}</main>\n{contents}</body>\n</html>\n",
         title = markup::content(title),
         form = search::FORM,
-        contents = table_of_contents(name, &root),
+        menu = sidebar::BUTTON,
+        contents = Sidebar { current: name, root: &root, headings: &headings }.html(),
         neighbours = neighbours(name, &root),
     )
 }
@@ -122,22 +127,6 @@ fn title_of(name: &str) -> &'static str {
         _ => None,
     };
     contents().find_map(title).unwrap_or("Tribunal")
-}
-
-/// Renders the table of contents. On a wide screen, the table of contents appears next to the text. On a narrow screen, the table
-/// of contents appears below the text, with a link at the top of the page.
-fn table_of_contents(current: &str, root: &str) -> String {
-    let mut list = String::from("<nav id=\"chapters\" aria-label=\"Chapters\">\n<ul>\n");
-    for entry in contents() {
-        list += &match entry {
-            Entry::Part(title) => format!("<li class=\"part\">{}</li>\n", markup::content(title)),
-            Entry::Page(name, title) => {
-                let here = if name == current { " aria-current=\"page\"" } else { "" };
-                format!("<li><a href=\"{root}{}\"{here}>{}</a></li>\n", path_of(name), markup::content(title))
-            }
-        };
-    }
-    list + "</ul>\n</nav>\n"
 }
 
 /// Renders the links to the previous and next pages.
@@ -153,15 +142,15 @@ fn neighbours(name: &str, root: &str) -> String {
 }
 
 /// Parses a page into Markdown events. The function rewrites links to point to rendered pages, adds anchors to headings, and links
-/// commands to `page`, which runs them.
-fn events<'a>(markdown: &'a str, page: Option<&str>) -> Vec<Event<'a>> {
+/// commands to `page`, which runs them. The function also returns the page's headings.
+fn events<'a>(markdown: &'a str, page: Option<&str>) -> (Vec<Event<'a>>, Vec<Heading>) {
     let parser = TextMergeStream::new(Parser::new_ext(markdown, Options::ENABLE_TABLES));
     let mut events = Vec::new();
     // The heading that is being parsed: its index in `events` and its text.
     let mut heading: Option<(usize, String)> = None;
     // The language and text of the code block that is being parsed.
     let mut code: Option<(String, String)> = None;
-    let mut guess = Guess::None;
+    let mut headings: Vec<Heading> = Vec::new();
     // The link for the frame that the next code block shows.
     let mut frame: Option<FrameLink> = None;
     // The URL fragment that plays the current image as an animation.
@@ -185,7 +174,9 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> Vec<Event<'a>> {
             }
             Event::End(TagEnd::CodeBlock) => {
                 let (language, text) = code.take().expect("a code block is open");
-                events.push(Event::Html(blocks::block(&language, &text, frame.as_ref()).into()));
+                let section = headings.iter().rfind(|heading| heading.level == HeadingLevel::H2);
+                let may_fold = section.is_none_or(|section| section.text != SOURCE);
+                events.push(Event::Html(blocks::block(&language, &text, frame.as_ref(), may_fold).into()));
                 if let (Some(page), Some(link)) = (page, frame.take().or_else(|| link_to_run(&text))) {
                     let words = if link.get("at").is_some() { "Open this step in your browser" } else { "Run it in your browser" };
                     events.push(Event::Html(
@@ -205,15 +196,7 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> Vec<Event<'a>> {
                 if let Some(Event::Start(Tag::Heading { id, .. })) = events.get_mut(at) {
                     *id = Some(anchor(&words).into());
                 }
-                let is_section = *level == HeadingLevel::H2;
-                events.push(event);
-                if is_section && guess == Guess::Asked {
-                    events.push(Event::Html("<details class=\"answer\"><summary>Show the answer</summary>\n".into()));
-                    guess = Guess::Folded;
-                } else if is_section && words == PREDICT && guess == Guess::None {
-                    guess = Guess::Asked;
-                }
-                continue;
+                headings.push(Heading { level: *level, text: words });
             }
             Event::Start(Tag::Link { dest_url, .. }) => *dest_url = rendered(dest_url),
             // Embed the pictures so that a page can be shared as a single file. Use an image element, because the styles of an
@@ -240,27 +223,14 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> Vec<Event<'a>> {
             events.push(Event::Html("</div>\n".into()));
         }
     }
-    if guess == Guess::Folded {
-        events.push(Event::Html("</details>\n".into()));
-    }
-    events
+    (events, headings)
 }
 
 /// The start of the comment that precedes a terminal UI frame. The rest of the comment is the command that produces the frame.
 const FRAME: &str = "<!-- shows watch ";
 
-/// The heading of a section that asks the reader for a prediction.
-const PREDICT: &str = "Predict first";
-
-/// Tracks whether the renderer has reached a chapter's "Predict first" question or its answer.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Guess {
-    None,
-    /// The question has been asked, and the next section contains the answer.
-    Asked,
-    /// The renderer is inside the collapsed HTML element that hides the answer.
-    Folded,
-}
+/// The heading of the section that explains listings line by line. Those listings are always shown in full.
+const SOURCE: &str = "The source code";
 
 /// Finds the first command that watches or runs a scenario, and returns its link.
 fn link_to_run(text: &str) -> Option<FrameLink> {
@@ -343,6 +313,8 @@ mod tests {
             files.iter().map(|(path, text)| (path.as_str(), attributes(text, " id=\"").collect())).collect();
         let mut links = 0;
         for (path, text) in &files {
+            let outline: Vec<&str> = text.split("<nav ").skip(1).flat_map(|sidebar| attributes(sidebar, "href=\"#")).collect();
+            assert_eq!(outline.iter().collect::<BTreeSet<_>>().len(), outline.len(), "{path} repeats a heading: {outline:?}");
             for link in attributes(text, "href=\"").filter(|link| !link.contains("://")) {
                 let (file, anchor) = resolved(path, link);
                 let there = anchors.get(file.as_str()).unwrap_or_else(|| panic!("{path} links to {link}, which is no file"));
@@ -400,6 +372,24 @@ mod tests {
         let beside = Beside { page: Some("../index.html"), script: None };
         let text = page("00-tour", "![a](pictures/tour.svg)\n\n![b](pictures/lost-ack.svg)\n", beside);
         assert_eq!(attributes(&text, "class=\"run\" href=\"").collect::<Vec<_>>(), ["../index.html#picture/00-tour"]);
+    }
+
+    #[test]
+    fn only_the_answer_to_a_prediction_is_folded() {
+        let html = file("01-one-log.html", Beside::default()).expect("the chapter exists").text;
+        let (main, _) = html.split_once("</main>").expect("the page has a main element");
+        let folded: Vec<&str> = main.split("<details").skip(1).filter_map(|rest| rest.split("</details>").next()).collect();
+        let [answer] = folded.as_slice() else { panic!("expected one folded element: {folded:?}") };
+        assert!(answer.contains("<p>The three orders receive offsets 0, 1 and 2.") && !answer.contains("<h2"), "{answer}");
+    }
+
+    #[test]
+    fn a_long_listing_is_folded_unless_its_lines_are_explained() {
+        let listing = format!("```rust\n{}```\n", "let a = 1;\n".repeat(12));
+        let html = page("06-lost-ack", &format!("## {SOURCE}\n\n### Part\n\n{listing}\n## Other\n\n{listing}"), Beside::default());
+        let (explained, other) = html.split_once("<h2 id=\"other\">").expect("the page has both sections");
+        assert!(!explained.contains("more lines") && other.contains("<summary>7 more lines</summary>"), "{html}");
+        assert_eq!(html.matches("<span class=\"keyword\">let</span>").count(), 24);
     }
 
     #[test]
