@@ -50,6 +50,42 @@ fn main() {
     println!("the same run compared with a second run");
     print("building the comparison, in ms", both, 1_000, "none");
     measure(model.compared_with(run));
+
+    let wide = Arc::new(Recording::new(wide(), &[], Vec::new()));
+    println!("run with {} events, 20 brokers and 2,000 partitions (median and maximum, in µs)", wide.events().len());
+    let mut model = Model::new(wide);
+    print("building the Flow index, in ms", vec![micros(|| model.flow().steps().len())], 1_000, "none");
+    model.shows = ViewKind::Flow;
+    // The steps of the Flow view are the expensive frames, because they have captions and moving records.
+    let steps: Vec<Step> =
+        model.flow().steps().iter().map(|step| step.step).step_by(1 + model.flow().steps().len() / 100).collect();
+    let frames = steps.into_iter().chain(places()).filter_map(|place| {
+        model.move_to(place);
+        (0..3).map(|_| micros(|| frame(&model, LARGE))).min()
+    });
+    print("200x60 frame: 0 Flow", frames.collect(), 1, "2000");
+}
+
+/// Runs a cluster with 20 brokers and 2,000 partitions, in which one broker crashes, until the run has [`LONG`] events.
+fn wide() -> Trace {
+    let text = r#"
+name = "wide"
+edition = 2
+duration = "10min"
+profile = "kafka"
+cluster = { brokers = 20 }
+topics = [{ name = "orders", partitions = 1000, replication-factor = 3 }, { name = "clicks", partitions = 1000, replication-factor = 3 }]
+producers = [
+    { id = "shop", topic = "orders", load = { from = "10s", until = "9min", rate = 300, keys = 100000 } },
+    { id = "site", topic = "clicks", load = { from = "10s", until = "9min", rate = 300, keys = 100000 } },
+]
+consumers = [{ id = "packer", count = 8, group = "packers", topics = ["orders", "clicks"] }]
+faults = [{ at = "15s", crash = "b7", restart-after = "12s" }]
+"#;
+    let scenario = Scenario::read(text, "wide").expect("the scenario is valid");
+    let (mut session, mut recorder) = (Session::new(&scenario, &RunOptions::of(1)), Recorder::new(true));
+    while session.world().next_step().0 < LONG && session.turn(&mut |event, source| recorder.observe(event, source)) {}
+    recorder.into_trace()
 }
 
 /// Measures the time needed to jump, step and draw a frame at positions throughout a run.

@@ -32,7 +32,7 @@ pub(crate) fn browse() -> Result<ExitVerdict, Problem> {
     for group in groups() {
         output::line(&format!("\n{}: {}", group.name, group.about))?;
         for choice in group.choices {
-            output::line(&format!("  {:<28} {}", choice.name, summary(choice)))?;
+            output::line(&format!("  {:<28} {}", choice.name, summary(&choice)))?;
         }
     }
     output::line("")?;

@@ -69,7 +69,7 @@ pub(super) enum ReaderId {
 pub(super) struct Reader {
     pub id: ReaderId,
     pub name: String,
-    /// The simulated consumers, in the order in which they appear. A group of external consumers has none.
+    /// The simulated consumers, in the order of the scenario file. A group of external consumers has none.
     pub members: Vec<ProcessId>,
     /// The indexes of the partitions that the reader consumes.
     pub lanes: BTreeSet<usize>,
@@ -254,7 +254,7 @@ impl Cast {
     fn add_member(&mut self, index: usize, process: ProcessId, names: &Names) {
         self.by_process.insert(process, index);
         if let Some(reader) = self.readers.get_mut(index).filter(|reader| !reader.members.contains(&process)) {
-            reader.members.push(process);
+            reader.members.insert(reader.members.partition_point(|member| *member < process), process);
             reader.member_width = reader.member_width.max(columns(names.process(process).chars().count()));
         }
     }

@@ -141,7 +141,7 @@ impl Layout {
         let producers = cast.producers.iter().enumerate().filter(|(_, it)| touches(&it.lanes)).map(|(index, _)| index).collect();
         let mut readers: Vec<usize> =
             cast.readers.iter().enumerate().filter(|(_, it)| touches(&it.lanes)).map(|(index, _)| index).collect();
-        readers.sort_by_key(|reader| cast.readers.get(*reader).and_then(|reader| reader.members.iter().min().copied()));
+        readers.sort_by_key(|reader| cast.readers.get(*reader).and_then(|reader| reader.members.first().copied()));
         if let Some(position) = readers.iter().position(|reader| Some(*reader) == current).filter(|_| readers.len() > TRACKS_MAX) {
             readers.swap(0, position);
         }
@@ -213,7 +213,7 @@ impl Plan<'_> {
             readers.iter().filter_map(|it| self.reader(*it)).map(|it| self.reader_width(it, is_table)).max().unwrap_or(0);
         if is_table {
             // The columns get narrower and omit the lag before any reader is omitted.
-            let room = total - 1 - arrows - label_width - ARROW - if is_narrow { 5 } else { LOG_MIN };
+            let room = total - 1 - arrows - label_width - ARROW - if is_narrow { 4 } else { LOG_MIN };
             reader_width = reader_width.min((room / columns(readers.len().max(1))).max(COLUMN_MIN));
             readers.truncate(usize::try_from(room / reader_width.max(1)).unwrap_or(0).max(1));
         }

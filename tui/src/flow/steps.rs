@@ -330,7 +330,7 @@ impl Source<'_> {
         if let Some(last) = steps.iter().position(|step| is_last_stop(step) && is_at_end(step)) {
             steps.truncate(last + 1);
         }
-        let key_point = steps.pop_if(|last| last.kind == StepKind::Guide && is_last_stop(last));
+        let key_point = steps.pop_if(|last| is_last_stop(last) && (last.kind == StepKind::Guide || is_at_end(last)));
         let end = key_point.as_ref().map_or(self.events.last(), |last| event_at(self.events, Step(last.step.0.saturating_sub(1))));
         match (end, steps.last()) {
             (Some(end), Some(last)) if end.step > last.step => steps.push(FlowStep::pause(end, StepKind::Result)),

@@ -38,9 +38,10 @@ impl Painter<'_> {
             self.text((layout.reader_x, y), "Consumers", Tone::Dim);
             return;
         }
+        let has_room = readers.iter().all(|reader| width(&reader.name) + 6 < layout.reader_width);
         for (column, reader) in (0..).zip(readers) {
             let titles = match reader.group() {
-                Some(_) => [format!("Group {}", reader.name), reader.name.clone()],
+                Some(_) => [format!("{}{}", if has_room { "Group " } else { "" }, reader.name), reader.name.clone()],
                 None => ["Consumer".to_owned(), String::new()],
             };
             self.text((layout.reader_x + column * layout.reader_width, y), fitting(&titles, layout.reader_width - 1), Tone::Dim);
@@ -249,8 +250,16 @@ impl Painter<'_> {
             // The check marks already show the position of a consumer that has no group.
             None => (track.position.at(self.step).copied().filter(|_| matches!(layout.cells, Cells::Bar { .. })), Marker::Position),
         };
-        if let Some(x) = offset.and_then(|offset| shown.scale.column(offset)) {
-            self.marker((x, y), marker);
+        let x = offset.and_then(|offset| shown.scale.column(offset));
+        x.into_iter().for_each(|x| self.marker((x, y), marker));
+        // A bar has no room for a mark below each record, so the track states the totals next to the marker.
+        let totals = self.flow.history.consumption.get(index).filter(|_| shown.scale.slots.is_empty() && reader.lanes.len() == 1);
+        let totals = totals.map_or([0; 2], |totals| [totals.repeated.total(self.step), totals.skipped.total(self.step)]);
+        let notes = totals.into_iter().zip(["repeated", "skipped"]).filter(|(count, _)| *count > 0);
+        let text = notes.map(|(count, word)| format!("{count} {word}")).collect::<Vec<_>>().join(", ");
+        let start = x.filter(|x| *x <= layout.log_x + width(&text)).map_or(layout.log_x, |x| x + 2);
+        if start + width(&text) <= layout.log_x + layout.log_width {
+            self.text((start, y), text, Tone::Bad);
         }
     }
 }

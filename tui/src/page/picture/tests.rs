@@ -45,7 +45,53 @@ fn both_futures_have_one_clock() {
 
 #[test]
 fn a_lesson_has_the_futures_of_its_rules() {
-    assert_eq!(end("picture/09-slow-poll?rule=2"), "Alice’s order is safe on 3 brokers.");
+    assert!(end("picture/09-slow-poll").starts_with("Key point: "));
+    assert_eq!(end("picture/09-slow-poll?rule=2"), "Result: 24 records acknowledged. Group packers processed 24.");
+    assert_eq!(end("picture/09-slow-poll?rule=2&follow=1"), "Alice’s order is safe on 3 brokers.");
+}
+
+#[test]
+fn a_single_replica_does_not_look_safer_than_three() {
+    for address in ["picture?copies=1", "picture?copies=1&acks=all", "picture?copies=1&follow=1"] {
+        assert!(end(address).ends_with("is lost, even though it was acknowledged."), "{address}: {}", end(address));
+        assert!(picture(address).left_out.contains("disk failure"));
+    }
+    // The note claims that more replicas survive the same disk failure.
+    let (name, text) = embedded(BOBS_ORDER).expect("it is built in");
+    for copies in ["2", "3"] {
+        let settings = [("topic.orders.replication-factor", copies), ("producer.p1.acks", "all")]
+            .map(|(key, value)| (key.into(), value.into()));
+        let scenario =
+            Scenario::read(text, name).and_then(|it| it.with_fault(DISK_FAILURE)?.with_settings(&settings)).expect("it is valid");
+        let outcome = tribunal::run(&scenario, scenario.seed);
+        assert_eq!((outcome.counts.acked, outcome.verdict.lost_records), (2, 0), "{copies} replicas");
+    }
+}
+
+#[test]
+fn the_flow_animation_has_brokers_and_links_to_click_and_compares_two_runs() {
+    let plain = picture("picture/02-grow");
+    let labels: Vec<&str> = plain.futures[0].targets.iter().map(|target| target.label.as_str()).collect();
+    assert!(labels.contains(&"Crash b1") && labels.contains(&"Cut the link between p1 and b1"), "{labels:?}");
+    let says = |address: &str, words: &str| picture(address).futures[0].sentences.iter().any(|it| it.text.contains(words));
+    assert!(
+        says("picture/02-grow?crash=b1@2.050s", "b1 crashes.") && says("picture/02-grow?cut=p1,b1@2.050s", "A network partition")
+    );
+    // The guide describes the unchanged run.
+    assert!(says("picture/02-grow", "Key point") && !says("picture/02-grow?crash=b1@2.050s", "Key point"));
+    let both = picture("picture/06-lost-ack?rule=1&both");
+    let step = |run: usize, words: &str| {
+        both.futures[run].sentences.iter().find(|it| it.text.contains(words)).map(|it| (it.from, it.until))
+    };
+    assert_eq!(step(0, "b3 crashes").map(|it| it.0), step(1, "b3 crashes").map(|it| it.0));
+    assert_eq!(step(0, "Result").expect("the run has a result"), step(1, "Result").expect("the run has a result"));
+    assert!(step(0, "but is lost").is_some() && step(1, "but is lost").is_none());
+}
+
+#[test]
+fn a_thumbnail_is_a_frame_of_the_run() {
+    let svg = thumbnail("06-lost-ack").expect("the lesson is built in");
+    assert!(svg.contains(">lost: E<") && !svg.contains("@keyframes"), "{svg}");
 }
 
 #[test]
