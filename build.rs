@@ -78,6 +78,8 @@ fn main() {
     let doc = "Scenarios that the book runs by path. They are embedded so that the book's commands work without the \
      repository.";
     list(&mut out, doc, "BOOK", "book/scenarios", "book/scenarios/", Ord::cmp);
+    let doc = "Scenarios that exist only for the exercises of `tribunal learn`.";
+    list(&mut out, doc, "EXERCISES", "scenarios/exercises", "exercises/", Ord::cmp);
     write("stories.rs", &out);
 
     let root = root();

@@ -16,11 +16,12 @@ pub fn stories() -> impl Iterator<Item = (&'static str, &'static str)> {
 /// Looks up a built-in scenario and returns its full name and its text.
 ///
 /// A lesson can be specified as `06-lost-ack`, `lost-ack`, `06` or `6`. A museum scenario can also be specified by its number, such
-/// as `r1`. A scenario that reproduces an Apache Kafka bug can be specified as `found/sixth-first` or `sixth-first`.
+/// as `r1`. A scenario that reproduces an Apache Kafka bug can be specified as `found/sixth-first` or `sixth-first`. A scenario
+/// that belongs to an exercise needs its prefix, as in `exercises/ten-orders`.
 #[must_use]
 pub fn embedded(name: &str) -> Option<(&'static str, &'static str)> {
     if name.contains('/') {
-        return BOOK.iter().chain(FOUND).copied().find(|(full, _)| *full == name.trim_end_matches(".toml"));
+        return BOOK.iter().chain(FOUND).chain(EXERCISES).copied().find(|(full, _)| *full == name.trim_end_matches(".toml"));
     }
     // A full name such as `06-lost-ack` consists of a number and a short name, so removing the short name leaves the number.
     let is_number = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_digit());

@@ -34,7 +34,7 @@ pub use crate::encoding::utf16;
 pub use changes::settings::current_setting_name;
 pub use code::builder::ScenarioBuilder;
 pub use code::builder_parts::{ConsumerBuilder, FaultBuilder, ProducerBuilder, TopicBuilder};
-pub use embedded::{CHAOS, FOUND, LESSONS, MUSEUM, USE_CASES, embedded, stories};
+pub use embedded::{CHAOS, EXERCISES, FOUND, LESSONS, MUSEUM, USE_CASES, embedded, stories};
 pub use error::ScenarioError;
 #[doc(hidden)]
 pub use error::ScenarioError as Mistake;

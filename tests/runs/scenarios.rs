@@ -1,6 +1,6 @@
 //! Tests that every scenario meets its expectations.
 
-use tribunal::scenario::{FOUND, Scenario, USE_CASES, stories};
+use tribunal::scenario::{EXERCISES, FOUND, Scenario, USE_CASES, stories};
 use tribunal::trial::{Outcome, Trial};
 
 fn hold(scenario: &Scenario) -> Outcome {
@@ -10,7 +10,7 @@ fn hold(scenario: &Scenario) -> Outcome {
 /// `.ci/run` also runs each scenario with each of its alternative configurations (`[[rules]]`).
 #[test]
 fn every_scenario_does_what_it_expects_and_none_of_its_faults_is_idle() {
-    for (name, text) in stories().chain(FOUND.iter().copied()) {
+    for (name, text) in stories().chain(FOUND.iter().chain(EXERCISES).copied()) {
         let outcome = hold(&Scenario::read(text, name).expect("embedded scenarios are well formed"));
         let violated = outcome.checks.iter().filter(|check| check.status.word() == "violated");
         let violated: Vec<_> = violated.map(|check| (check.name, &check.detail)).collect();
