@@ -7,8 +7,10 @@ use serde::Deserialize;
 use tribunal::config::nearest;
 use tribunal::scenario::{Scenario, ScenarioError, embedded};
 
+use super::acls::AclBounds;
 use super::grade::first_seed;
 use super::shop::{self, ShopPiece};
+use super::tally::Tally;
 
 /// An exercise's ID, its TOML text, and the harness source for a Rust exercise.
 type File = (&'static str, &'static str, &'static str);
@@ -24,12 +26,12 @@ const EARLIER: &[File] = include!(concat!(env!("OUT_DIR"), "/earlier.rs"));
 const SHOP: &[File] = include!(concat!(env!("OUT_DIR"), "/shop.rs"));
 
 /// Replaces the `@name@` placeholders in an exercise with the numbers that the student's `salt` selects. Returns an error if the
-/// text is not valid TOML.
+/// list of numbers is not valid TOML.
 fn with_numbers(text: &'static str, salt: Option<&str>) -> Result<Cow<'static, str>, toml::de::Error> {
-    if !text.contains("\nnumbers = ") {
-        return Ok(text.into());
-    }
-    let file: toml::Table = toml::from_str(text)?;
+    let Some((_, rest)) = text.split_once("\nnumbers = ") else { return Ok(text.into()) };
+    // Parse only the list of numbers, because a placeholder in place of an integer is not valid TOML.
+    let list = rest.split_inclusive("\n]").next().unwrap_or(rest);
+    let file: toml::Table = toml::from_str(&format!("numbers = {list}"))?;
     let rows = file.get("numbers").and_then(toml::Value::as_array).map_or(&[][..], Vec::as_slice);
     // Seed ranges are 1,000 apart, so dividing the first seed by 1,000 recovers a hash of the salt.
     let index = salt.map_or(0, |salt| usize::try_from(first_seed(Some(salt)) / 1_000).unwrap_or(0) % rows.len().max(1));
@@ -52,6 +54,10 @@ pub struct Exercise {
     pub title: String,
     /// The estimated time in minutes for a student who has read the chapter.
     pub minutes: u32,
+    /// The course version that added the exercise, or 0 for the exercises of the first three versions. The teacher's table lists
+    /// newer exercises last, so that existing columns keep their positions.
+    #[serde(default)]
+    pub since: u32,
     /// The student's salt, which determines the numbers in this exercise.
     #[serde(skip)]
     salt: Option<String>,
@@ -77,6 +83,10 @@ pub struct Exercise {
     pub starter: String,
     /// Substrings that must appear in the grader's output for the unmodified starter file. Only tests use this field.
     pub starter_fails: Vec<String>,
+    /// Other answers that must pass, such as both ends of the range that a student can derive from the task. Only tests use this
+    /// field.
+    #[serde(default)]
+    pub reasoned: Vec<String>,
     /// Other answers that must fail, such as setting every value to its maximum.
     #[serde(default)]
     pub wrong: Vec<LazyAnswer>,
@@ -148,8 +158,8 @@ pub struct Goal {
     /// Faults that are injected in addition to the answer's faults, in the format of `--fault`.
     #[serde(default)]
     pub faults: Vec<String>,
-    /// Variants of the fault with different timing. The goal must also hold with each variant in place of `faults`, so that an
-    /// answer cannot pass by coincidence.
+    /// Variants of the last fault with different timing. The goal must also hold with each variant in place of that fault, so that
+    /// an answer cannot pass by coincidence.
     #[serde(default)]
     pub moments: Vec<String>,
     /// Checks that must pass, even if the settings do not guarantee them.
@@ -161,11 +171,19 @@ pub struct Goal {
     /// Conditions on the run's counters, such as `commits = "<= 8"`.
     #[serde(default)]
     pub counts: BTreeMap<String, String>,
+    /// Conditions on the number of events of a certain kind, such as `batches = "<= 320"`.
+    #[serde(default)]
+    pub tallies: BTreeMap<Tally, String>,
     #[serde(default)]
     pub values: Vec<ExpectedValue>,
+    /// The time from which queries such as `partitions revoked in g1` count. Defaults to the start of the run.
+    pub from: Option<String>,
     /// The value that the answer must report. The value is written in the query syntax of a scenario's guide, as in
     /// `lost records of orders-0`.
     pub says: Option<String>,
+    /// The amount by which the reported value may differ from the value in the run.
+    #[serde(default)]
+    pub tolerance: u64,
     /// The keys for which records must be processed in the order in which they were written.
     #[serde(default)]
     pub keys_in_order: Vec<String>,
@@ -175,6 +193,11 @@ pub struct Goal {
     pub reads_wait_ms: Option<u64>,
     /// The maximum number of faults in the answer. A goal with this field has no other conditions and needs no run.
     pub faults_at_most: Option<usize>,
+    /// Settings that the answer must set to the same value. A goal with this field has no other conditions and needs no run.
+    #[serde(default)]
+    pub same_value: Vec<String>,
+    /// Bounds on a user's ACLs. A goal with this field has no other conditions and needs no run.
+    pub acls: Option<AclBounds>,
     /// Requires the answer to be minimal. Reducing all of the answer's numeric settings by this amount must make at least one other
     /// goal fail. A goal with this field has no other conditions.
     pub smallest_by: Option<u64>,
@@ -223,7 +246,10 @@ impl Exercise {
             let course = course
                 .parse()
                 .unwrap_or_else(|_| panic!("exercises/earlier/{name}.toml: `{course}` is not a course version number"));
-            Some((course, Self::built_in(&(self.id, text, harness), self.salt.as_deref())))
+            let earlier = Self::built_in(&(self.id, text, harness), self.salt.as_deref());
+            // The workload of a shop exercise is built from all preceding shop exercises, so the earlier file does not contain it.
+            let earlier = if self.shop.is_some() { Self { goals: earlier.goals, ..self.clone() } } else { earlier };
+            Some((course, earlier))
         };
         EARLIER.iter().filter_map(asked).collect()
     }

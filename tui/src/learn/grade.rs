@@ -220,7 +220,8 @@ fn judge_said(
         let miss = Miss { found: format!("your file has no line `{key} = …`"), why: goal.why.clone(), ..Miss::default() };
         return Ok(Judged { text: goal.text.clone(), miss: Some(miss), reached_by: None });
     };
-    let values = vec![ExpectedValue { ask: ask.to_owned(), by: None, is: format!("= {said}") }];
+    let bounds = [format!(">= {}", said.saturating_sub(goal.tolerance)), format!("<= {}", said.saturating_add(goal.tolerance))];
+    let values = bounds.map(|is| ExpectedValue { ask: ask.to_owned(), by: None, is }).to_vec();
     let judged = judge(exercise, &Goal { values, is_of_one_run: true, ..goal.clone() }, answer, first_seed, None)?;
     let found = format!("your answer sets `{key}` to {said}, but the run with your settings gives a different number");
     Ok(Judged { miss: judged.miss.map(|miss| Miss { found, steps: Vec::new(), ..miss }), ..judged })
@@ -233,7 +234,9 @@ fn judge_moments(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, first
         if judged.miss.is_some() {
             break;
         }
-        let faults = vec![fault.clone()];
+        let mut faults = goal.faults.clone();
+        faults.pop();
+        faults.push(fault.clone());
         judged = judge(exercise, &Goal { faults, ..goal.clone() }, answer, first_seed, None)?;
     }
     Ok(judged)
@@ -250,9 +253,8 @@ pub(super) fn judge(
     let judged = |miss, reached_by| Judged { text: goal.text.clone(), miss, reached_by };
     let without_run =
         |found, why: &str| Miss { run: None, rule: None, found, steps: Vec::new(), why: why.to_owned(), notes: Vec::new() };
-    if let Some(most) = goal.faults_at_most {
-        let found = format!("your file has {} faults, but the limit is {most}", answer.faults.len());
-        return Ok(judged((answer.faults.len() > most).then(|| without_run(found, &goal.why)), None));
+    if goal.faults_at_most.is_some() || !goal.same_value.is_empty() || goal.acls.is_some() {
+        return Ok(judged(found_in_answer(exercise, goal, answer)?.map(|found| without_run(found, &goal.why)), None));
     }
     if answer.seed.is_some_and(|seed| seed < first_seed && first_seed != FIRST_SEED) {
         let found = format!("your seeds start at {first_seed}");
@@ -261,7 +263,8 @@ pub(super) fn judge(
     let mut run = run_of(exercise, goal, answer);
     let mut scenario = Scenario { functions: functions.unwrap_or_default(), ..scenario(goal, &run)? };
     let hold = |scenario: &Scenario, seed, keep_trace| Trial::of(scenario).keep_trace(keep_trace).with_client_summary().run(seed);
-    let needs_events = !goal.values.is_empty() || !goal.keys_in_order.is_empty() || !goal.orders.is_empty();
+    let needs_events =
+        !goal.values.is_empty() || !goal.keys_in_order.is_empty() || !goal.orders.is_empty() || !goal.tallies.is_empty();
     let is_missed = |scenario: &Scenario, seed| found(goal, scenario, &hold(scenario, seed, needs_events)).is_some();
     if goal.seeds == 0 {
         run.seed = answer.seed.unwrap_or(scenario.seed);
@@ -315,6 +318,20 @@ pub(super) fn judge(
     Ok(judged(Some(miss), None))
 }
 
+/// Evaluates a goal that needs no run, and describes how the answer fails it.
+fn found_in_answer(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer) -> Result<Option<String>, ScenarioError> {
+    if let Some(most) = goal.faults_at_most {
+        let count = answer.faults.len();
+        return Ok((count > most).then(|| format!("your file has {count} faults, but the limit is {most}")));
+    }
+    if let Some(bounds) = &goal.acls {
+        return bounds.violation(&exercise.scenario()?.with_settings(&answer.settings)?);
+    }
+    let value = |key: &String| answer.settings.iter().find(|(known, _)| known == key).map(|(_, value)| value);
+    let is_same = goal.same_value.iter().all(|key| value(key) == goal.same_value.first().and_then(value));
+    Ok((!is_same).then(|| format!("your file does not set {} to the same value", goal.same_value.join(" and "))))
+}
+
 /// Prepares a failing run for the terminal UI. The run's events are recorded if no command can reproduce the run. No command can
 /// reproduce a run that uses the student's `shop.toml`, the student's function or a goal's additional TOML. `is_own` is set if the
 /// run uses the student's function or additional TOML.
@@ -361,7 +378,8 @@ pub(super) fn scenario(goal: &Goal, run: &RunSpec) -> Result<Scenario, ScenarioE
     let mut text = format!("{text}\n{}\n", goal.adds);
     for (index, value) in goal.values.iter().enumerate() {
         let by = value.by.as_ref().map_or_else(String::new, |by| format!("by = {by:?}\n"));
-        text += &format!("[[guide]]\nat = \"0s\"\ntext = \"{}\"\nask = {:?}\n{by}", marker(index), value.ask);
+        let from = goal.from.as_deref().unwrap_or("0s");
+        text += &format!("[[guide]]\nat = {from:?}\ntext = \"{}\"\nask = {:?}\n{by}", marker(index), value.ask);
     }
     let mut scenario = Scenario::read(&text, &format!("{name}.toml"))?.with_settings(&run.settings)?;
     for fault in &run.faults {
@@ -470,6 +488,7 @@ pub(super) fn found<'a>(goal: &'a Goal, scenario: &Scenario, outcome: &Outcome) 
         .or_else(disorder)
         .or_else(|| orders(goal, outcome))
         .or_else(|| count(goal, outcome))
+        .or_else(|| tally(goal, outcome.trace.as_ref()?))
         .or_else(|| wait(goal, outcome.account.as_ref()?))
         .or_else(evasion)
 }
@@ -509,6 +528,15 @@ fn count<'a>(goal: &'a Goal, outcome: &Outcome) -> Option<FoundFault<'a>> {
         let text = format!("{}: {count}, but the goal is {}", name.replace('-', " "), wanted::words(wanted));
         let is_met = wanted::is_met(wanted, &count.to_string());
         (!is_met).then(|| FoundFault { text, rule: None, where_from: EvidenceSource::Count(name, wanted) })
+    })
+}
+
+fn tally<'a>(goal: &Goal, trace: &Trace) -> Option<FoundFault<'a>> {
+    goal.tallies.iter().find_map(|(tally, wanted)| {
+        let steps = tally.steps(trace);
+        let text = format!("{}: {}, but the goal is {}", tally.label(), steps.len(), wanted::words(wanted));
+        let is_met = wanted::is_met(wanted, &steps.len().to_string());
+        (!is_met).then_some(FoundFault { text, rule: None, where_from: EvidenceSource::Value(steps) })
     })
 }
 

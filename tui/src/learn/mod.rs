@@ -12,6 +12,7 @@
 //!
 //! Invariant: an exercise stores no expected result. Every answer that meets the goals passes, not only the reference solution.
 
+pub mod acls;
 pub mod answer;
 pub mod exercise;
 pub mod folder;
@@ -21,6 +22,7 @@ pub mod receipt;
 pub mod rust;
 pub mod shop;
 mod steps;
+pub mod tally;
 pub mod text;
 mod wanted;
 

@@ -19,7 +19,7 @@ pub const ENDING: &str = ".receipt.toml";
 /// The course version. Increment this number when an exercise's requirements change, and keep the old exercise in
 /// `exercises/earlier`. A submission file stores both the program version and the course version, because the program version alone
 /// does not identify the course.
-const COURSE: u32 = 3;
+const COURSE: u32 = 4;
 const COURSE_SIGN: &str = "+course.";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

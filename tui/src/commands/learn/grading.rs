@@ -164,10 +164,11 @@ impl Student {
 
 /// Returns a student's exercises in the order of the table's columns.
 fn columns(salt: Option<&str>) -> Vec<Exercise> {
-    // The exercises of the shop project come last, so that the other columns keep their positions in teachers' existing
-    // spreadsheets.
-    let (shop, others): (Vec<_>, Vec<_>) = Exercise::all_for(salt).into_iter().partition(|exercise| exercise.shop.is_some());
-    [others, shop].concat()
+    // The exercises of the shop project follow the others, and newer exercises come last, so that all columns keep their positions
+    // in teachers' existing spreadsheets.
+    let mut exercises = Exercise::all_for(salt);
+    exercises.sort_by_key(|exercise| (exercise.since, exercise.shop.is_some()));
+    exercises
 }
 
 /// Returns the student's `because` explanations, in exercise order.

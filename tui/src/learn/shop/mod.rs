@@ -56,6 +56,9 @@ pub(super) fn pieces(exercises: impl Iterator<Item = Exercise>) -> Vec<Exercise>
         for wrong in &mut exercise.wrong {
             wrong.answer = changed(exercise.id, &file, &wrong.answer);
         }
+        for reasoned in &mut exercise.reasoned {
+            *reasoned = changed(exercise.id, &file, reasoned);
+        }
         file.clone_from(&exercise.solution);
         exercise.shop = Some(piece);
         exercise
