@@ -46,11 +46,70 @@ fn solution_and_wrong_answers(exercise: &Exercise) {
     for words in &exercise.starter_fails {
         assert!(text.contains(words), "{}: the starter fails without `{words}`:\n{text}", exercise.id);
     }
+    for answer in &exercise.reasoned {
+        let (is_passed, text) = printed(exercise, answer);
+        assert!(is_passed, "{}: this reasoned answer does not pass:\n{answer}\n{text}", exercise.id);
+    }
     // Each Rust answer needs two compiler runs, so only `.ci/run` tests all wrong answers.
     let is_quick = exercise.rust.is_some() && !is_thorough();
     for wrong in exercise.wrong.iter().take(if is_quick { 1 } else { usize::MAX }) {
         let (is_passed, text) = printed(exercise, &wrong.answer);
         assert!(!is_passed && text.contains(&wrong.says), "{}: {}\nis not `{}`:\n{text}", exercise.id, wrong.answer, wrong.says);
+    }
+}
+
+const SESSION_OF_2300: &str = r#"set = { "consumer.c1.session.timeout.ms" = 2300, "consumer.c2.session.timeout.ms" = 2300 }"#;
+
+/// Answers that passed in course 3 without solving the task, each with its exercise and the reason why it fails now.
+const LAZY: [(&str, &str, &str); 4] = [
+    (
+        "03-parcels",
+        r#"set = { "consumer.c1.processing.commit" = "after", "consumer.c1.max.poll.records" = 6 }"#,
+        "packers has processed 14 records",
+    ),
+    (
+        "20-just-enough",
+        r#"[set]
+"user.packer.acls" = "all topic *; read group packers"
+"user.packer.deny-acls" = "write topic *; read topic salaries; read topic orders-secret""#,
+        "grants more than the user needs",
+    ),
+    ("20-old-password", r#"set = { "connections.max.reauth.ms" = 1 }"#, "reauthentications on one connection: "),
+    (
+        "21-go-east",
+        r#"lost = 50
+[set]
+"topic.orders.unclean.leader.election.enable" = true
+"topic.orders.min.insync.replicas" = 1
+"producer.east-shop.acks" = "0""#,
+        "records sent with acks=0",
+    ),
+];
+
+#[test]
+fn a_reasoned_answer_passes_unless_the_task_rules_it_out() {
+    let all = Exercise::all();
+    let find = |id| Exercise::find(&all, id).expect("there is this exercise");
+    for (id, answer) in [
+        ("01-how-long", r#"set = { "topic.orders.retention.ms" = 7500 }"#),
+        ("04-linger", r#"set = { "producer.north.linger.ms" = 50, "producer.south.linger.ms" = 70 }"#),
+        ("05-how-late", r#"set = { "replica.lag.time.max.ms" = 700 }"#),
+    ] {
+        let (is_passed, text) = printed(find(id), answer);
+        assert!(is_passed, "{text}");
+    }
+    let back_soon = find("10-back-soon");
+    assert!(!printed(back_soon, SESSION_OF_2300).0 && back_soon.task.contains("needs up to 100 ms to find the coordinator"));
+    // The starter crashes b2, which is the leader only because of a crash in the scenario.
+    assert!(find("00-who-leads").task.contains("b1, crashes at 1.5 s and restarts as a follower at 3 s"));
+}
+
+#[test]
+fn a_lazy_answer_fails_and_the_report_says_why() {
+    let all = Exercise::all();
+    for (id, answer, words) in LAZY {
+        let (is_passed, text) = printed(Exercise::find(&all, id).expect("there is this exercise"), answer);
+        assert!(!is_passed && text.contains(words), "{text}");
     }
 }
 
@@ -88,7 +147,7 @@ fn a_salt_gives_other_numbers_and_a_neighbour_s_answer_does_not_pass() {
     }
 }
 
-/// The time in the solution to `05-how-late` is close to a limit, and with some seeds the network latency exceeds that limit.
+/// The network latency depends on the seed, and a student's personal seeds must not push a solution over a time limit.
 #[test]
 fn a_solution_passes_with_every_salt() {
     let all = Exercise::all();
@@ -398,6 +457,45 @@ fn an_answer_that_passed_in_an_earlier_release_still_counts() {
         earlier.retain(|exercise| is_thorough() || ["08-patience", "12-gone-home"].contains(&exercise.id));
         passes_as_then(&earlier, course, version);
     }
+}
+
+/// Course 3 accepted some answers that fail now. Those answers still count, and so do all of its solutions.
+#[test]
+fn an_answer_that_passed_course_3_still_counts() {
+    let all = Exercise::all();
+    let of_course_3 = |id: &str| {
+        let earlier = Exercise::find(&all, id).expect("there is this exercise").earlier();
+        earlier.into_iter().find_map(|(last, exercise)| (last == 3).then_some(exercise))
+    };
+    let answered = |id, answer: &str| {
+        let mut exercise = of_course_3(id).expect("it has changed");
+        answer.clone_into(&mut exercise.solution);
+        exercise
+    };
+    let mut stricter = LAZY.map(|(id, answer, _)| answered(id, answer)).to_vec();
+    let shop = of_course_3("03-shop-faint").expect("it has changed").solution;
+    stricter.push(answered("03-shop-faint", &shop.replace("\"max.poll.records\" = 4", "\"max.poll.records\" = 7")));
+    // Grading all of these exercises takes several hundred runs, so only `.ci/run` does it.
+    stricter.retain(|exercise| is_thorough() || ["03-shop-faint", "20-old-password"].contains(&exercise.id));
+    passes_as_then(&stricter, 3, "0.1.0+course.3");
+    for earlier in all.iter().filter(|_| is_thorough()).filter_map(|exercise| of_course_3(exercise.id)) {
+        let (is_passed, text) = printed(&earlier, &earlier.solution);
+        assert!(is_passed, "{text}");
+    }
+}
+
+/// Teachers' spreadsheets refer to columns by position, and students select an exercise by its chapter number.
+#[test]
+fn new_exercises_do_not_displace_existing_ones() {
+    let student = Student::new("columns");
+    student.write("ann.receipt.toml", "version = \"0.1.0+course.3\"\n[answers]\n");
+    let (_, table) = student.learn(&["grade", ".", "--csv"]);
+    let head: Vec<_> = table.lines().next().expect("the table has a head").split(',').collect();
+    let at = |id| head.iter().position(|title| *title == id);
+    assert_eq!(["21-go-east", "18-shop-storm", "10-who-stops"].map(at), [Some(20), Some(37), Some(38)], "{head:?}");
+    let all = Exercise::all();
+    let first = |chapter| Exercise::find(&all, chapter).expect("the chapter has an exercise").id;
+    assert_eq!(["10", "11", "12"].map(first), ["10-back-soon", "11-whose-clock", "12-gone-home"]);
 }
 
 /// Checks that the solutions of `earlier` still count. `earlier` holds exercises from an earlier version of the course, whose
