@@ -100,8 +100,8 @@ fn a_test_expects_a_number_of_records_and_one_result_for_each() {
         status == Some(1) && verdict.contains("parcels has no records, so there is nothing to compare with orders"),
         "{verdict}"
     );
-    let (status, verdict) = send_until_acknowledged(&["--each", "orders=orders"]);
-    assert!(status == Some(1) && verdict.contains("orders is both the input and the output"), "{verdict}");
+    let (status, verdict) = tribunal_test(&["--each", "orders=orders", "--", "true"]);
+    assert!(status == Some(2) && verdict.contains("two different topics"), "{verdict}");
 }
 
 #[test]

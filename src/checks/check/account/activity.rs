@@ -11,7 +11,9 @@ use tribunal_model::ids::{BrokerSet, ProcessId, Step};
 use tribunal_model::time::{Duration, Instant};
 
 /// The time after the creation of a topic during which a broker may still report the topic as unknown.
-const PROPAGATION: Duration = Duration::from_secs(1);
+const PROPAGATION: Duration = Duration::from_millis(200);
+/// The value that replaces [`PROPAGATION`] once a fault has fired, because a fault can delay the metadata.
+const PROPAGATION_WITH_FAULTS: Duration = Duration::from_secs(1);
 
 /// A client process that terminated because of an error.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,6 +67,17 @@ impl Activity {
         }
     }
 
+    #[inline]
+    pub(super) fn observe_message(&mut self, event: &Event, fact: &NetworkFact) {
+        if let NetworkFact::MessageSent { message, .. } = fact
+            && message.api == ApiKey::Metadata
+            && message.error == Some(ErrorCode::UnknownTopicOrPartition)
+        {
+            let propagation = if self.fired.is_empty() { PROPAGATION } else { PROPAGATION_WITH_FAULTS };
+            self.has_unknown_topic |= event.at.since(self.topics_changed) > propagation;
+        }
+    }
+
     pub(super) fn observe(&mut self, event: &Event) {
         let process = event.process;
         match &event.fact {
@@ -95,11 +108,6 @@ impl Activity {
                 (self.has_unknown_topic, self.topics_changed) = (false, self.topics_changed.max(event.at));
             }
             Fact::Controller(ControllerFact::TopicDeleted { .. }) => self.topics_changed = Instant(u64::MAX),
-            Fact::Network(NetworkFact::MessageSent { message, .. })
-                if message.error == Some(ErrorCode::UnknownTopicOrPartition) =>
-            {
-                self.has_unknown_topic |= message.api == ApiKey::Metadata && event.at.since(self.topics_changed) > PROPAGATION;
-            }
             Fact::Fault(FaultFact::FaultMissed { fault }) => _ = self.missed.insert(*fault, event.step),
             Fact::Network(NetworkFact::ConnectionOpened { .. }) if matches!(process, ProcessId::Client(_)) => {
                 self.connected.insert(process);

@@ -270,6 +270,7 @@ impl AccountFold {
     #[inline]
     pub(super) fn observe_message(&mut self, event: &Event, fact: &tribunal_model::event::NetworkFact) {
         self.now = event.at;
+        self.activity.observe_message(event, fact);
         self.late.observe(event, fact);
     }
 
