@@ -499,7 +499,9 @@ fn value<'a>(goal: &Goal, scenario: &Scenario, outcome: &Outcome) -> Option<Foun
     }
     let guide = Guide::of(scenario, outcome.events(), &outcome.checks);
     goal.values.iter().enumerate().find_map(|(index, value)| {
-        let answer = guide.moments.iter().find(|moment| moment.text == marker(index)).and_then(|moment| moment.question.as_ref());
+        // The text of the last stop also names the next lesson.
+        let stop = guide.moments.iter().find(|moment| moment.text.starts_with(&marker(index)));
+        let answer = stop.and_then(|moment| moment.question.as_ref());
         let Some(answer) = answer.map(|question| &question.answer) else {
             // With these settings, the query refers to something that does not exist, such as a missing partition.
             let text = format!("the query \"{}\" has no result with these settings", value.ask);
