@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal::choice::Luck;
 use tribunal::guide::Guide;
-use tribunal::scenario::{LESSONS, Scenario, stories};
+use tribunal::scenario::{LESSONS, Layer, Scenario, stories};
 
 /// The seeds to try in addition to the scenario's own seed.
 const SEEDS: [u64; 2] = [101, 102];
@@ -239,4 +239,39 @@ fn a_guide_has_at_most_a_thousand_moments() {
     let text = format!("{MEASURED}{}", "[[guide]]\nat = \"1s\"\ntext = \"x\"\n".repeat(1_001));
     let mistake = Scenario::read(&text, "long.toml").expect_err("it is too long").to_string();
     assert!(mistake.contains("the guide has 1001 stops, but the limit is 1,000"), "{mistake}");
+}
+
+#[test]
+fn the_questions_about_a_rebalance_distinguish_the_protocols() {
+    let scenario = Scenario::embedded("10-rebalance").expect("it is embedded").expect("it is well formed");
+    let guide = guide(&scenario, scenario.seed);
+    let answers: Vec<&str> = guide.questions().map(|question| question.answer.right.as_str()).collect();
+    assert_eq!(answers, ["e1 and e2", "no consumer", "1", "4"]);
+}
+
+#[test]
+fn a_lesson_selects_layers_and_partitions_without_changing_the_run() {
+    let lesson = "[lesson]\ntitle = \"T\"\nlayers = [\"time\"]\npartitions = [\"orders\"]\nnext = \"Next.\"\n\
+                  [[guide]]\nat = \"1s\"\ntext = \"One.\"\nlayers = [\"keys\"]\n[[guide]]\nat = \"2s\"\ntext = \"Two.\"\n";
+    let read = |text: &str| Scenario::read(&format!("{MEASURED}{text}"), "measured.toml").unwrap_or_else(|error| panic!("{error}"));
+    let scenario = read(lesson);
+    let spec = scenario.lesson();
+    assert_eq!((spec.title.as_str(), spec.flow.layers), ("T", Some(vec![Layer::Time])));
+    assert_eq!(spec.flow.partitions, Some(vec![("orders".to_owned(), None)]));
+    assert_eq!(spec.stops.into_iter().map(|stop| stop.layers).collect::<Vec<_>>(), [Some(vec![Layer::Keys]), None]);
+    assert_eq!(guide(&scenario, 1).moments.into_iter().map(|stop| stop.text).collect::<Vec<_>>(), ["One.", "Two. Next."]);
+    assert_eq!(tribunal::run(&scenario, 1).hash, tribunal::run(&read(""), 1).hash);
+}
+
+#[test]
+fn a_lesson_with_an_unknown_layer_or_partition_is_rejected() {
+    for (table, expected) in [
+        ("[lesson]\nlayers = [\"replica\"]", "did you mean \"replicas\"?"),
+        ("[lesson]\npartitions = [\"orders-9\"]", "orders-9"),
+        ("[lesson]\npartitions = []", "`partitions` must not be empty"),
+        ("[[guide]]\nat = \"1s\"\ntext = \"x\"\nlayers = [\"clocks\"]", "`layers` cannot be \"clocks\""),
+    ] {
+        let error = Scenario::read(&format!("{MEASURED}{table}\n"), "lesson.toml").expect_err(table).to_string();
+        assert!(error.contains(expected), "{error}");
+    }
 }
