@@ -170,6 +170,7 @@ fn shape(symbol: &str, x: u32, y: u32, ink: &str) -> Option<String> {
         "╰" => bend(y, right),
         "╯" => bend(y, x),
         "█" => rect(x, y, right, bottom),
+        "▆" => rect(x, y + (bottom - y) / 4, right, bottom),
         _ => return None,
     };
     Some(shapes)

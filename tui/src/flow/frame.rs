@@ -71,6 +71,20 @@ pub enum Shape {
     Marker(Marker),
 }
 
+impl Shape {
+    /// Returns the position of the shape in the drawing order.
+    pub(super) fn depth(&self) -> u8 {
+        match self {
+            Self::Card { .. } => 0,
+            Self::Arrow { .. } => 1,
+            Self::Bar { .. } => 2,
+            Self::Record { .. } | Self::Sparkline(_) => 3,
+            Self::Text { .. } | Self::Note { .. } => 4,
+            Self::Marker(_) => 5,
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CardKind {
     Log,

@@ -15,7 +15,7 @@ use tribunal::ids::{BrokerSet, Digest, Offset, ProcessId, SendId, Step, TopicPar
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::View;
 
-use super::cast::{Cast, Reader};
+use super::cast::Cast;
 use super::frame::COLORS;
 
 /// The number of times at which each reader's lag is sampled.
@@ -123,6 +123,8 @@ pub(super) struct Track {
     pub position: Timeline<Offset>,
     /// The latest offset to which the position was set explicitly. An unconsumed record below it has been skipped.
     pub floor: Timeline<Offset>,
+    /// Whether the reader commits an offset for the partition at any time in the run.
+    pub commits: bool,
     /// The steps at which each offset was consumed. The digest is unknown for external consumers.
     consumed: BTreeMap<Offset, Vec<(Step, Option<Digest>)>>,
 }
@@ -189,6 +191,8 @@ pub(super) struct History {
     pub faults: BTreeMap<FaultIndex, FaultEffect>,
     /// The former ISR at each step at which the controller changed an ISR but kept the leader.
     pub isr_changes: BTreeMap<Step, BrokerSet>,
+    /// The former log end offset at each step at which a restarted broker recovered a shorter log.
+    pub shortened: BTreeMap<Step, Offset>,
     /// The commits that changed a committed offset. Auto-commit also repeats unchanged offsets.
     pub new_commits: BTreeSet<Step>,
     /// The time that each broker took to respond to its followers' fetch requests.
@@ -249,15 +253,6 @@ impl History {
         builder.history
     }
 
-    /// Returns the number of records by which a reader is behind in a partition. For a group that has committed an offset, this is
-    /// the lag that `kafka-consumer-groups.sh` reports.
-    pub fn lag(&self, cast: &Cast, view: &View, (reader, lane): (usize, usize), step: Step) -> u64 {
-        let Some(partition) = cast.lanes.get(lane).and_then(|lane| view.partition(lane.id)) else { return 0 };
-        let committed = cast.readers.get(reader).and_then(Reader::group).and_then(|group| partition.committed_by(group));
-        let position = || self.tracks.get(&(reader, lane))?.position.at(step).copied();
-        partition.committed_end().0.saturating_sub(committed.or_else(position).unwrap_or(partition.start()).0)
-    }
-
     pub fn config(&self, topic: &str, key: &str, step: Step) -> Option<&str> {
         self.configs.get(&(topic.to_owned(), key.to_owned()))?.at(step)?.as_deref()
     }
@@ -285,6 +280,14 @@ impl Builder<'_> {
             Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) => {
                 let before = self.view.partition(*partition).and_then(|partition| partition.committed_by(group));
                 self.history.new_commits.extend((before.unwrap_or_default() != *offset).then_some(event.step));
+                if let Some(track) = self.cast.reader_of(event).zip(self.cast.lane_index(*partition)) {
+                    self.history.tracks.entry(track).or_default().commits = true;
+                }
+            }
+            Fact::Log(LogFact::LogRecovered { recovery }) => {
+                let replicas = self.view.partition(recovery.partition).into_iter().flat_map(|partition| &partition.replicas);
+                let before = replicas.filter(|log| ProcessId::Broker(log.broker) == event.process).map(|log| log.end).max();
+                self.history.shortened.extend(before.filter(|end| *end > recovery.end).map(|end| (event.step, end)));
             }
             Fact::Fault(FaultFact::FaultStruck { fault, target: Some(target) }) => _ = self.latest_faults.insert(*target, *fault),
             _ => {}
@@ -313,7 +316,7 @@ impl Builder<'_> {
                 history.configs.entry((change.resource.clone(), change.key.clone())).or_default().set(step, change.value.clone());
             }
             Fact::Fault(FaultFact::LinkCut { fault, from, to }) => {
-                _ = history.faults.entry(*fault).or_default().cut.insert((*from, *to))
+                _ = history.faults.entry(*fault).or_default().cut.insert((*from, *to));
             }
             Fact::World(WorldFact::ClockJumped { .. }) => history.has_wrong_clocks = true,
             Fact::World(WorldFact::ClockSet { offset_us, .. }) => history.has_wrong_clocks |= *offset_us != 0,
@@ -453,7 +456,7 @@ impl Builder<'_> {
                 }
             }
             ClientFact::RecordProcessed { partition, offset, digest } => {
-                self.consume(event.step, index, (*partition, *offset), Some(*digest))
+                self.consume(event.step, index, (*partition, *offset), Some(*digest));
             }
             ClientFact::RecordsFetched { partition, from, to, .. } => {
                 self.advance(event.step, index, *partition, *to);
@@ -562,8 +565,8 @@ impl Builder<'_> {
     }
 
     fn sample(&mut self, step: Step) {
-        for (index, reader) in self.cast.readers.iter().enumerate() {
-            let lag = reader.lanes.iter().map(|lane| self.history.lag(self.cast, &self.view, (index, *lane), step)).sum();
+        for index in 0..self.cast.readers.len() {
+            let lag = self.history.total_lag(self.cast, &self.view, index, step);
             self.history.consumption.get_mut(index).into_iter().for_each(|totals| totals.lag.set(step, lag));
         }
     }

@@ -164,8 +164,9 @@ impl Layout {
                     expands_all: *expands_all,
                 })
             });
-        let mut fitting =
-            attempts.filter(|_| columns(plan.lanes.len()) <= options.rows).map(|it| plan.arrange(it, &focus.lanes, false));
+        let mut fitting = attempts
+            .filter(|_| columns(plan.lanes.len()) <= options.rows)
+            .map(|it| plan.arrange(plan.columns(it.density >= Density::SpaciousTable), it, &focus.lanes, false));
         fitting.find(|layout| layout.rows <= options.rows).unwrap_or_else(|| plan.page())
     }
 }
@@ -180,9 +181,10 @@ impl Plan<'_> {
         let attempt = Attempt { density: Density::Table, panel_rows: i32::from(self.options.rows >= 20), expands_all: false };
         let (lanes, main) = (&self.focus.lanes, self.focus.lanes.binary_search(&self.focus.main).unwrap_or(0));
         let mut count = usize::try_from(self.options.rows).unwrap_or(1).min(lanes.len()).max(1);
+        let empty = self.columns(true);
         loop {
             let page = lanes.chunks(count).nth(main / count).unwrap_or_default();
-            let layout = self.arrange(attempt, page, true);
+            let layout = self.arrange(empty.clone(), attempt, page, true);
             let excess = usize::try_from(layout.rows - self.options.rows).unwrap_or(0);
             if excess == 0 || count == 1 {
                 return layout;
@@ -229,7 +231,7 @@ impl Plan<'_> {
         let needed =
             |cells: Cells| i32::try_from(self.lanes.iter().map(|lane| cells.length(lane)).max().unwrap_or(0)).unwrap_or(i32::MAX);
         let room = total - 1 - arrows - label_width - right;
-        // The producers give up their column if the records would otherwise be unreadable.
+        // The producers lose their column if the records would otherwise be unreadable.
         let (beside, is_bar) = (cells(room - producer_width), |cells| matches!(cells, Cells::Bar { .. }));
         let is_cramped = room - producer_width < LOG_MIN
             || match detail {
@@ -284,9 +286,8 @@ impl Plan<'_> {
     }
 
     /// Assigns the rows for the partitions in `lanes`. If `is_page` is set, producers that do not fit are omitted.
-    fn arrange(&self, attempt: Attempt, lanes: &[usize], is_page: bool) -> Layout {
+    fn arrange(&self, mut layout: Layout, attempt: Attempt, lanes: &[usize], is_page: bool) -> Layout {
         let Attempt { density, .. } = attempt;
-        let mut layout = self.columns(density >= Density::SpaciousTable);
         let gap = i32::from(matches!(density, Density::Spacious | Density::SpaciousTable));
         let mut y = self.top + gap;
         let shown = self.producers.iter().copied().take(if is_page && layout.producer_width == 0 { 2 } else { PRODUCERS_MAX });

@@ -18,6 +18,7 @@ mod draw;
 mod focus;
 mod frame;
 mod history;
+mod lag;
 mod layout;
 mod scale;
 mod steps;

@@ -131,13 +131,11 @@ fn nothing_overlaps_and_no_word_is_cut_in_any_step_of_any_lesson() {
 #[test]
 fn rows_keep_their_places_throughout_a_lesson() {
     for name in ["02-grow", "06-lost-ack", "10-rebalance", "13-transfers"] {
-        let mut rows: BTreeMap<String, i32> = BTreeMap::new();
+        let mut rows = BTreeMap::new();
         for (model, _) in walk(&RUNS[name]) {
-            for Item { shape, at } in frame(&model, SIZES[0]).items {
-                if let Shape::Text { text, .. } = shape
-                    && text.starts_with("partition ")
-                {
-                    assert_eq!(*rows.entry(text.clone()).or_insert(at.1), at.1, "{name}: {text}");
+            for target in frame(&model, SIZES[0]).targets {
+                if let super::Target::Partition { partition, at, .. } = target {
+                    assert_eq!(*rows.entry(partition).or_insert(at), at, "{name}: {partition:?}");
                 }
             }
         }
@@ -151,7 +149,8 @@ fn a_partition_and_a_lost_record_appear_only_when_they_exist() {
     assert_eq!(row(&screen("02-grow", "This is out of order"), "c-3"), "Bob ┃ c-3 lag 0");
     assert!(!screen("06-lost-ack", "b3 crashes").contains("E✗"));
     let lost = screen("06-lost-ack", "does not have \"E\"");
-    assert!(row(&lost, "b1 leader").contains("a ┃ E✗") && row(&lost, "b3 down").contains("a ┃ (E)"), "{lost}");
+    assert!(row(&lost, "b1 leader").contains("a ┃ E✗") && row(&lost, "(E)").contains("b3 down a ┃ (E)"), "{lost}");
+    assert!(!row(&lost, "b2 follower").contains('✗'), "only the leader's log shows the hole:\n{lost}");
 }
 
 #[test]
@@ -170,6 +169,24 @@ fn the_group_layer_shows_that_only_an_eager_rebalance_stops_every_partition() {
     let cooperative =
         walk(&RUNS["10-rebalance"]).find(|(_, caption)| caption.contains("cooperative") && caption.contains("revokes partition"));
     assert_eq!(stopped(&text(&cooperative.expect("a member revokes a partition").0, (80, 24))), 1);
+}
+
+#[test]
+fn the_diagram_agrees_with_its_caption() {
+    assert!(screen("02-grow", "expands topic orders").contains("partition 2  "));
+    assert!(screen("10-rebalance", "e3 leaves").contains("e3 left"));
+    // The acknowledgment comes from the leader that has been replaced.
+    assert!(screen("08-cut-leader", "only b1 has the record").contains("━▶ b1 old leader"));
+    // The partition's new owner is not the consumer that processes this record.
+    assert!(!screen("09-slow-poll", "c1 processes \"Niaj\" (a tray)").contains("━▶ c2"));
+    assert!(screen("00-tour", "b1 crashes").contains("ISR: 2 up, 1 down"));
+    assert!(row(&screen("21-two-regions", "b1 recovers partition 0 without offsets 0 to 124"), "b3 east").contains('▆'));
+}
+
+#[test]
+fn the_lag_of_a_group_counts_the_records_that_it_has_read_but_not_committed() {
+    let read = screen("03-commit-crash", "Group billers commits offset 10");
+    assert!(row(&read, "c1 in packers").ends_with("lag 10") && row(&read, "c2 in billers").ends_with("lag 0"), "{read}");
 }
 
 #[test]
@@ -243,7 +260,7 @@ fn enter_and_tab_switch_layers_on_and_off() {
     update(&mut model, ScreenMessage::Open);
     assert!(text(&model, (80, 24)).contains("follower"));
     update(&mut model, ScreenMessage::NextPane);
-    assert!(layers(&model).contains(&Layer::Group) && text(&model, (100, 40)).contains("c-1 reads 0"));
+    assert!(layers(&model).contains(&Layer::Group) && text(&model, (100, 40)).contains("c-1 partition 0"));
     update(&mut model, ScreenMessage::Open);
     update(&mut model, ScreenMessage::PreviousPane);
     assert_eq!(layers(&model), layers(&RUNS["02-grow"]));

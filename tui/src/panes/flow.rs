@@ -1,7 +1,5 @@
 //! Draws the Flow view. The diagram comes from [`crate::flow`], so this module only turns its shapes into characters.
 
-use std::collections::BTreeMap;
-
 use ratatui_core::style::{Color, Modifier, Style};
 use tribunal::scenario::Layer;
 
@@ -14,6 +12,9 @@ use crate::screen::{Model, ViewKind, theme};
 
 /// The maximum width of the diagram. A wider terminal centers it.
 const COLUMNS_MAX: i32 = 132;
+/// On a tall screen, the diagram starts this many rows above the caption unless it needs more. The fixed distance keeps the rows in
+/// place when a layer is added.
+const ROWS_ABOVE_CAPTION: i32 = 22;
 /// The number of rows for the caption and its heading, unless a caption needs more.
 const CAPTION_ROWS: u16 = 4;
 /// The minimum screen height at which the timeline has a row of labels.
@@ -27,9 +28,9 @@ const TEXT: ViewText = ViewText {
     about: "Producers, partitions and consumers in one diagram, with a caption for each step",
     key: "Flow: clients and partitions",
     symbols: &[
-        ("■ █", "record; many records"),
+        ("■ ▆", "record; many records"),
         ("┃", "high watermark"),
-        ("(k) □ ░", "not yet replicated"),
+        ("(k) □ ░", "not yet replicated and readable"),
         ("▲ △", "committed offset; position"),
         ("▒", "lag of the consumer group"),
         ("✓ 2× !", "consumed; twice; skipped"),
@@ -40,7 +41,7 @@ const TEXT: ViewText = ViewText {
         ("k? k×", "open; aborted transaction"),
         ("◆ ◇ ╎", "commit; abort; last stable offset"),
         ("│ …", "segment; earlier offsets"),
-        ("▁▃▅█", "lag over time"),
+        ("▁▂▃▄▅▆▇", "lag over time"),
     ],
 };
 
@@ -55,7 +56,8 @@ impl ScreenView for FlowView {
         let columns = pane.width().min(COLUMNS_MAX);
         let options = model.flow_options((columns, pane.height()));
         let frame = model.flow().frame(model.recording.events(), &model.view, model.cursor(), &options);
-        let (x, y) = ((pane.width() - columns) / 2, ((pane.height() - frame.rows) / 4).clamp(0, 2));
+        let margin = ((pane.height() - frame.rows) / 4).clamp(0, 2);
+        let (x, y) = ((pane.width() - columns) / 2, margin.max(pane.height() - (frame.rows + 1).max(ROWS_ABOVE_CAPTION)));
         let rows = pane.height() - y;
         let mut pane = pane.part(x, y, columns, rows);
         draw(&frame, model, &mut pane);
@@ -145,7 +147,8 @@ fn draw(frame: &FlowFrame, model: &Model, pane: &mut Pane<'_>) {
             Shape::Card { .. } | Shape::Arrow { .. } => {}
             Shape::Bar { width, fill } => {
                 let (glyph, style) = match fill {
-                    Fill::Stored => ('█', Style::new().fg(color(0))),
+                    // A lower block leaves a gap between the bars of adjacent rows.
+                    Fill::Stored => ('▆', Style::new().fg(color(0))),
                     Fill::Backlog => ('▒', Style::new().fg(color(1))),
                     Fill::Pending => ('░', Style::new().fg(color(0))),
                     Fill::Deleted => ('-', theme::faint()),
@@ -153,7 +156,7 @@ fn draw(frame: &FlowFrame, model: &Model, pane: &mut Pane<'_>) {
                 pane.put(*x, *y, &repeated(glyph, *width), style);
             }
             Shape::Record { width, label, color, state, is_current } => {
-                record(pane, (*x, *y), *width, (label, *color, *state), *is_current)
+                record(pane, (*x, *y), *width, (label, *color, *state), *is_current);
             }
             Shape::Sparkline(levels) => {
                 let glyphs = levels.iter().map(|level| "▁▁▂▃▄▅▆▇█".chars().nth(usize::from(*level)).unwrap_or('█'));
@@ -195,7 +198,10 @@ fn record(pane: &mut Pane<'_>, (x, y): GridPoint, room: i32, (label, index, stat
 fn arrows(frame: &FlowFrame, pane: &mut Pane<'_>) {
     const SIDES: [(GridPoint, u8); 4] = [((-1, 0), 1), ((1, 0), 2), ((0, -1), 4), ((0, 1), 8)];
     let side = |direction: GridPoint| SIDES.iter().find(|(known, _)| *known == direction).map_or(0, |(_, bit)| *bit);
-    let mut cells: BTreeMap<GridPoint, (u8, ArrowState)> = BTreeMap::new();
+    // Each cell of the pane stores the sides through which arrows leave it, and the state of the most prominent arrow.
+    let (columns, rows) = (pane.width(), pane.height());
+    let mut cells: Vec<Option<(u8, ArrowState)>> = vec![None; usize::try_from(columns * rows).unwrap_or(0)];
+    let index = |(x, y): GridPoint| usize::try_from(y * columns + x).ok().filter(|_| (0..columns).contains(&x));
     let mut heads = Vec::new();
     for (path, state) in frame
         .items
@@ -203,8 +209,10 @@ fn arrows(frame: &FlowFrame, pane: &mut Pane<'_>) {
         .filter_map(|item| if let Shape::Arrow { path, state } = &item.shape { Some((path, *state)) } else { None })
     {
         let mut connect = |at: GridPoint, direction: GridPoint| {
-            let cell = cells.entry(at).or_insert((0, state));
-            *cell = (cell.0 | side(direction), cell.1.max(state));
+            if let Some(cell) = index(at).and_then(|index| cells.get_mut(index)) {
+                let (sides, strongest) = cell.unwrap_or((0, state));
+                *cell = Some((sides | side(direction), strongest.max(state)));
+            }
         };
         let mut direction = (1, 0);
         for (from, to) in path.iter().zip(path.iter().skip(1)) {
@@ -222,16 +230,17 @@ fn arrows(frame: &FlowFrame, pane: &mut Pane<'_>) {
         ArrowState::Idle => theme::dim(),
         ArrowState::Broken => theme::faint(),
     };
-    for ((x, y), (sides, state)) in &cells {
+    for (nth, (sides, state)) in (0..).zip(&cells).filter_map(|(nth, cell)| Some((nth, cell.as_ref()?))) {
         let glyph = match (sides, state) {
             (1..=3, ArrowState::Active) => '━',
             (1..=3, ArrowState::Broken) => '╌',
             _ => " ───│┘└┴│┐┌┬│┤├┼".chars().nth(usize::from(*sides)).unwrap_or('┼'),
         };
-        pane.glyph(*x, *y, glyph, style(*state));
+        pane.glyph(nth % columns, nth / columns, glyph, style(*state));
     }
     for (tip, glyph) in heads {
-        pane.glyph(tip.0, tip.1, glyph, style(cells.get(&tip).map_or(ArrowState::Idle, |(_, state)| *state)));
+        let cell = index(tip).and_then(|index| *cells.get(index)?);
+        pane.glyph(tip.0, tip.1, glyph, style(cell.map_or(ArrowState::Idle, |(_, state)| state)));
     }
 }
 
@@ -242,7 +251,7 @@ fn targets(frame: &FlowFrame, model: &Model, pane: &mut Pane<'_>) {
     for target in &frame.targets {
         match *target {
             Target::Record { partition, offset, digest, at, width } => {
-                pane.target(at.0, at.1, width, 1, ClickTarget::Record(partition, offset, digest))
+                pane.target(at.0, at.1, width, 1, ClickTarget::Record(partition, offset, digest));
             }
             Target::Partition { partition, at, width } => {
                 let index = model.recording.partitions.iter().position(|known| known.id == Some(partition));

@@ -22,7 +22,7 @@ mod flow;
 mod keyframes;
 mod moment;
 mod places;
-mod plan;
+pub(crate) mod plan;
 mod survey;
 mod targets;
 mod teller;
@@ -40,7 +40,6 @@ use moment::Moment;
 pub use places::Area;
 use places::Places;
 use plan::Plan;
-pub(crate) use plan::reading_time;
 use survey::Survey;
 pub use targets::{SceneTarget, TargetKind};
 

@@ -2,6 +2,7 @@
 
 use tribunal::event::{ControllerFact, CrashKind, DiskFault, Event, Fact, FaultFact, NetworkFact, WorldFact};
 use tribunal::ids::{BrokerSet, ProcessId};
+use tribunal::trace::view::{PartitionView, ProcessView};
 
 use super::{Narrator, distinct, grouped, sentences};
 use crate::flow::StepKind;
@@ -21,7 +22,12 @@ impl Narrator<'_> {
             (StepKind::Controller, _) => {
                 Some(format!("The controllers elect {} as the new active controller.", self.name(first.process)))
             }
-            (_, Fact::Controller(ControllerFact::PasswordChanged { user, .. })) => Some(format!("The password of {user} changes.")),
+            (_, Fact::Controller(ControllerFact::PasswordChanged { user, .. })) => {
+                Some(format!("The password of the user {user} changes. Open connections stay authenticated."))
+            }
+            (_, Fact::Controller(ControllerFact::TopicCreated { topic })) if self.parts.len() == 1 => {
+                Some(format!("The controller creates the topic \"{}\".", topic.name))
+            }
             (_, Fact::Network(NetworkFact::AccessDenied { client, denial, .. })) => {
                 Some(format!("{} denies a request from {}: {denial}.", self.name(first.process), self.name(*client)))
             }
@@ -58,8 +64,10 @@ impl Narrator<'_> {
             Some((self.side(from).0, self.side(to).0, is_mutual))
         };
         let state = |verb: &str| format!("are {} {verb}", if is_over { "no longer" } else { "now" });
-        Some(match (ends(cut), ends(lossy), ends(slow), disk) {
-            (Some((one, other, true)), ..) if is_over => format!("The network partition ends, so {one} can reach {other} again."),
+        let is_up = |process: &ProcessId| self.view.process(*process).is_some_and(ProcessView::is_up);
+        let resumes = is_over && cut.iter().any(|(from, to)| is_up(from) && is_up(to));
+        let text = match (ends(cut), ends(lossy), ends(slow), disk) {
+            (Some((one, other, true)), ..) if is_over => format!("The network no longer separates {one} from {other}."),
             (Some((one, other, true)), ..) => format!("A network partition separates {one} from {other}."),
             (Some((from, to, _)), ..) | (_, Some((from, to, _)), ..) => {
                 format!("Messages from {from} to {to} {}.", state("dropped"))
@@ -74,7 +82,8 @@ impl Narrator<'_> {
             }
             (.., Some((server, _))) => format!("The disk of {} starts to fail.", self.name(*server)),
             (None, None, None, None) => return None,
-        })
+        };
+        Some(if resumes { format!("{text} TCP retransmits lost messages after a delay.") } else { text })
     }
 
     fn outage(&self) -> Option<String> {
@@ -106,7 +115,7 @@ impl Narrator<'_> {
             let is_down = |leader| self.parts.iter().any(|event| event.process == ProcessId::Broker(leader));
             let lanes = self.flow.cast.lanes.iter().filter(|lane| !lane.is_internal);
             let led: Vec<_> = lanes
-                .filter(|lane| self.view.partition(lane.id).and_then(|it| it.leader_id()).is_some_and(is_down))
+                .filter(|lane| self.view.partition(lane.id).and_then(PartitionView::leader_id).is_some_and(is_down))
                 .map(|lane| lane.id)
                 .take(256)
                 .collect();
@@ -118,10 +127,11 @@ impl Narrator<'_> {
                 );
             }
             let is_controller = |process| matches!(process, ProcessId::Controller(_));
-            let is_active = |server: &tribunal::trace::view::ProcessView| server.is_up() && server.quorum.active.is_some();
+            let is_active = |server: &ProcessView| server.is_up() && server.quorum.active.is_some();
             if self.parts.iter().any(|event| is_controller(event.process)) && !self.view.processes().iter().any(is_active) {
                 let (up, all) = (self.view.quorum().filter(|it| it.is_up()).count(), self.view.quorum().count());
-                text += &format!(" No controller is active, and {up} of {all} {} running.", verb(up, "is", "are"));
+                let majority = if up * 2 > all { "a majority" } else { "too few for an election" };
+                text += &format!(" No controller is active. {up} of {all} {} running, which is {majority}.", verb(up, "is", "are"));
             }
         }
         Some(text)

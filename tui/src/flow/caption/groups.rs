@@ -1,6 +1,6 @@
 //! The captions for consumers and consumer groups.
 
-use tribunal::event::{ClientFact, Event, Fact, GroupFact, LeaveReason, PositionReason, counted};
+use tribunal::event::{ClientFact, Event, Fact, GroupFact, GroupId, LeaveReason, PositionReason, counted};
 use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
 
 use super::{Narrator, distinct, grouped, sentences};
@@ -111,9 +111,7 @@ impl Narrator<'_> {
             _ => format!("moves to offset {offset}"),
         };
         let consequence = match self.flow.history.remarks.get(&event.step)? {
-            Remark::Skipped(count) => {
-                format!("{} never consumed", if *count == 1 { "1 record is".to_owned() } else { format!("{count} records are") })
-            }
+            Remark::Skipped(count) => format!("it skips {}", counted(count, "record")),
             Remark::Rewound(count) => format!("{} will be consumed again", counted(count, "record")),
             _ => return None,
         };
@@ -127,16 +125,26 @@ impl Narrator<'_> {
             Fact::Group(GroupFact::MemberLeft { group, member, why }) => Some(((group, Some(*why)), client(member))),
             _ => None,
         });
-        let sentence = |((group, why), members): ((&tribunal::event::GroupId, Option<LeaveReason>), Vec<String>)| {
+        let sentence = |((group, why), members): ((&GroupId, Option<LeaveReason>), Vec<String>)| {
             let members = distinct(members);
             let (names, count) = (some(&members, "consumer"), members.len());
             match why {
                 None => format!("{names} {} group {group}.", verb(count, "joins", "join")),
                 Some(LeaveReason::Left) => format!("{names} {} group {group}.", verb(count, "leaves", "leave")),
+                Some(why) if self.has_rejoined(group, &members) => {
+                    format!("The coordinator removes the previous instance of {names} from group {group} ({}).", why.text())
+                }
                 Some(why) => format!("The coordinator removes {names} from group {group} ({}).", why.text()),
             }
         };
         sentences(grouped(changes).into_iter().map(sentence).collect())
+    }
+
+    /// Returns whether each of the clients still has a member in the group.
+    fn has_rejoined(&self, group: &GroupId, clients: &[String]) -> bool {
+        let members = self.view.group(group).map(|group| group.members.as_slice()).unwrap_or_default();
+        let names = || members.iter().filter_map(|member| self.flow.cast.clients.get(&member.member));
+        clients.iter().all(|client| names().any(|name| name.as_str() == client))
     }
 
     fn revoke(&self) -> Option<String> {
@@ -162,8 +170,7 @@ impl Narrator<'_> {
         };
         let rest = match group.owned.iter().filter(is_owned).count() {
             0 => "The whole group has stopped consuming.".to_owned(),
-            1 => "One partition is still being consumed.".to_owned(),
-            owned => format!("{owned} partitions are still being consumed."),
+            owned => format!("The group still consumes {}.", counted(owned, "partition")),
         };
         let protocol = crate::flow::draw::panels::protocol(group);
         let protocol = if protocol.is_empty() || reader.name.eq_ignore_ascii_case(protocol) {
@@ -187,6 +194,16 @@ impl Narrator<'_> {
             .into_iter()
             .map(|(member, partitions)| format!("{} gets {}", self.name(member), self.partitions(partitions.concat())));
         let shares: Vec<String> = shares.collect();
-        format!("In group {group}, {}.", shares.join("; "))
+        let reader = self.step.reader.and_then(|reader| self.flow.cast.readers.get(reader));
+        let members = reader.and_then(|reader| self.view.group(reader.group()?)).map_or(0, |group| group.members.len());
+        let partitions = reader.map_or(0, |reader| reader.lanes.len());
+        let idle = match members.saturating_sub(partitions) {
+            0 => String::new(),
+            idle => format!(
+                " {} idle, because each partition has only one owner.",
+                verb(idle, "One member stays", "The other members stay")
+            ),
+        };
+        format!("In group {group}, {}.{idle}", shares.join("; "))
     }
 }

@@ -1,6 +1,6 @@
 //! Describes each step of the Flow view in a sentence or two. Every statement is computed from the run.
 //!
-//! A kind of step without a sentence of its own uses the base sentence of its first event.
+//! A kind of step without a dedicated sentence uses the base sentence of its first event.
 
 mod cluster;
 mod groups;
@@ -15,7 +15,7 @@ use tribunal::scenario::Layer;
 use tribunal::trace::View;
 use tribunal::trace::narration::listed;
 
-use super::cast::shown;
+use super::cast::{Lane, shown};
 use super::words::{some, verb};
 use super::{Flow, FlowStep, StepKind};
 
@@ -44,14 +44,16 @@ pub(super) fn caption(flow: &Flow, events: &[Event], view: &View, index: usize) 
         StepKind::Opening => Some(narrator.opening()),
         StepKind::Result => Some(narrator.result()),
         StepKind::Summary => Some(narrator.summary(index.checked_sub(1).and_then(|before| flow.steps.get(before)).unwrap_or(step))),
-        StepKind::Violation => flow.violations.get(&step.step).map(|(check, why)| format!("The check {check} is violated: {why}.")),
+        StepKind::Violation => {
+            flow.violations.get(&step.step).map(|(check, why)| format!("The check \"{check}\" is violated: {why}."))
+        }
         _ => narrator.of_records().or_else(|| narrator.of_cluster()).or_else(|| narrator.of_groups()),
     };
     let mut text = text.unwrap_or_else(|| narrator.base());
     if let Some((check, _)) =
         step.events.iter().find_map(|event| flow.violations.get(event)).filter(|_| step.kind != StepKind::Violation)
     {
-        text += &format!(" This violates the check {check}.");
+        text += &format!(" This violates the check \"{check}\".");
     }
     one_line(text).into_owned()
 }
@@ -174,9 +176,11 @@ impl Narrator<'_> {
         };
         for (index, (reader, totals)) in self.flow.cast.readers.iter().zip(&history.consumption).enumerate().take(3) {
             let consumed = totals.consumed.total(to) - totals.consumed.total(from);
-            let lag: u64 = reader.lanes.iter().map(|lane| history.lag(&self.flow.cast, self.view, (index, *lane), to)).sum();
+            let lag = history.total_lag(&self.flow.cast, self.view, index, to);
             if consumed > 0 || (lag > 0 && totals.consumed.total(to) > 0) {
-                text += &format!(" {} consumed {consumed}, and its lag is {lag}.", self.reader_name(index));
+                let is_explained = reader.group().is_some() && self.flow.cast.readers.len() == 1 && !history.new_commits.is_empty();
+                let from = if is_explained { " from the committed offset" } else { "" };
+                text += &format!(" {} consumed {consumed}, and its lag{from} is {lag}.", self.reader_name(index));
             }
         }
         let waits = self.flow.cast.producers.iter().filter_map(|producer| {
@@ -228,13 +232,21 @@ impl Narrator<'_> {
         facts.extend((failed > 0).then(|| format!("{} failed", counted(failed, "send"))));
         facts.extend((duplicates > 0).then(|| format!("{} in the log", counted(duplicates, "duplicate"))));
         facts.extend(is_waiting.then(|| "some sends still waiting".to_owned()));
-        let mut text = format!("Result: {}.", facts.join(", "));
+        let is_hidden =
+            |(index, lane): (usize, &Lane)| !lane.is_internal && lane.records > 0 && !self.flow.script.shows(cast, index, step);
+        let scope = if cast.lanes.iter().enumerate().any(is_hidden) { " for all partitions" } else { "" };
+        let mut text = format!("Result{scope}: {}.", facts.join(", "));
         let compares_groups = self.shows(Layer::Group) && cast.readers.iter().filter(|reader| reader.group().is_some()).count() > 1;
         for (index, (reader, totals)) in cast.readers.iter().zip(&history.consumption).enumerate().take(3) {
             let (repeated, skipped, revoked) =
                 (totals.repeated.total(step), totals.skipped.total(step), self.flow.revoked(index, step));
-            let mut facts =
-                vec![format!("{} {}", if reader.processes { "processed" } else { "read" }, totals.consumed.total(step) - repeated)];
+            let topics = distinct(reader.lanes.iter().filter_map(|lane| cast.lanes.get(*lane)).map(|lane| &lane.topic));
+            let topic = match topics.as_slice() {
+                [topic] if cast.has_several_topics => format!(" from {topic}"),
+                _ => String::new(),
+            };
+            let count = totals.consumed.total(step) - repeated;
+            let mut facts = vec![format!("{} {count}{topic}", if reader.processes { "processed" } else { "read" })];
             facts.extend((repeated > 0).then(|| format!("repeated {repeated}")));
             facts.extend((skipped > 0).then(|| format!("skipped {skipped}")));
             facts.extend((revoked > 0 && compares_groups).then(|| format!("revoked {}", counted(revoked, "partition"))));

@@ -3,11 +3,15 @@
 use tribunal::event::{Acks, CleaningReason, ClientFact, Event, Fact, LogFact, ReplicaFact, RetentionReason, counted};
 use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
 use tribunal::time::{Duration, Timestamp};
+use tribunal::trace::view::PartitionView;
 
 use super::{Narrator, distinct, grouped, sentences};
 use crate::flow::StepKind;
 use crate::flow::history::{Remark, SLOW};
 use crate::flow::words::{clock, clock_error, offsets, skew, span, verb};
+
+/// A record's partition, `acks` setting, offset and digest.
+type Acknowledged = (TopicPartition, Acks, Option<Offset>, Digest);
 
 impl Narrator<'_> {
     pub(super) fn of_records(&self) -> Option<String> {
@@ -25,7 +29,7 @@ impl Narrator<'_> {
             (StepKind::Replicate, _) => Some(self.replicate()),
             (StepKind::HighWatermark, _) => match &self.parts.last()?.fact {
                 Fact::Replica(ReplicaFact::HighWatermarkAdvanced { new, .. }) => Some(format!(
-                    "Every in-sync replica has offset {}, so the leader moves the high watermark to {new}. Consumers can read up to there.",
+                    "Every in-sync replica has the record at offset {}, so the leader moves the high watermark to {new}. Consumers can now read it.",
                     new.previous()?
                 )),
                 _ => None,
@@ -36,7 +40,7 @@ impl Narrator<'_> {
                     self.parts.iter().filter_map(|event| self.flow.history.outcomes.get(&event.step)).map(|(digest, _)| *digest),
                 );
                 Some(format!(
-                    "{} has no acknowledgment for {} and retries ({}).",
+                    "{} has sent {} but has no acknowledgment ({}), so it retries.",
                     self.name(first.process),
                     self.records(&digests),
                     code.name()
@@ -54,11 +58,12 @@ impl Narrator<'_> {
                 self.name(first.process),
                 self.partitions([*partition]),
                 match why {
-                    tribunal::event::TruncationReason::HighWatermark => "to its own high watermark",
-                    other => other.text(),
+                    tribunal::event::TruncationReason::HighWatermark => format!("to its own high watermark ({to})"),
+                    other => other.text().to_owned(),
                 },
                 offsets(*to, from.previous()?)
             )),
+            (StepKind::Recover, _) => self.recovery(),
             (StepKind::Retention, _) => self.retention(),
             (StepKind::Compaction, _) => self.compaction(),
             (StepKind::Transaction, _) => self.transaction(),
@@ -84,6 +89,9 @@ impl Narrator<'_> {
             _ => Vec::new(),
         });
         let appended = grouped(appended);
+        let has_producer_id =
+            |event: &&Event| matches!(&event.fact, Fact::Log(LogFact::RecordsAppended { batch, .. }) if batch.producer.is_some());
+        let is_idempotent = self.parts.iter().any(has_producer_id);
         let writers = |only: Option<TopicPartition>| {
             let is_meant = |event: &&&Event| matches!(&event.fact, Fact::Log(LogFact::RecordsAppended { partition, .. }) if only.is_none_or(|it| it == *partition));
             self.names(self.parts.iter().filter(is_meant).filter_map(|event| history.writers.get(&event.step).copied()), "producer")
@@ -96,7 +104,8 @@ impl Narrator<'_> {
             let (broker, partition) = (self.name(*broker), self.partitions([*partition]));
             Some(match self.step.remark {
                 Some(Remark::Duplicate) => {
-                    format!("{broker} stores {what} a second time, at {at}, because it cannot tell a retry from a new record.")
+                    let why = if is_idempotent { "" } else { " Without idempotence, the broker cannot recognize a duplicate." };
+                    format!("{broker} stores {what} a second time, at {at}.{why}")
                 }
                 _ if is_replaced => {
                     format!("{broker} does not know that it has been replaced as the leader, so it appends {what} at {at}.")
@@ -116,11 +125,12 @@ impl Narrator<'_> {
         };
         match self.step.remark {
             Some(Remark::Overtaken(later)) => {
-                text += &format!(" The log now has it after {}, which was sent later.", self.records(&[later]))
+                text += &format!(" The log now has it after {}, which was sent later.", self.records(&[later]));
             }
             Some(Remark::KeyMoved(before)) => {
-                text += &format!(" The previous record with this key is in {}.", self.partitions([before]))
+                text += &format!(" The previous record with this key is in {}.", self.partitions([before]));
             }
+            _ if self.starts_second_log(&appended) => text += " Each partition numbers its own records.",
             _ => {}
         }
         text += &appended
@@ -130,6 +140,13 @@ impl Narrator<'_> {
         Some(text)
     }
 
+    /// Returns whether the step writes the first record of a partition, and exactly one other partition already has records.
+    fn starts_second_log<T>(&self, appended: &[(T, Vec<(Offset, Digest)>)]) -> bool {
+        let logs = self.flow.cast.lanes.iter().filter(|lane| !lane.is_internal).filter_map(|lane| self.view.partition(lane.id));
+        let is_first = matches!(appended, [(_, records)] if records.first().is_some_and(|(offset, _)| offset.0 == 0));
+        is_first && logs.filter(|partition| partition.end().0 > 0).take(3).count() == 2
+    }
+
     /// Describes a timestamp that is at least a second away from the time at which the record was stored.
     fn timestamp(&self, partition: TopicPartition, broker: ProcessId, offset: Offset) -> Option<String> {
         let ProcessId::Broker(id) = broker else { return None };
@@ -137,7 +154,7 @@ impl Narrator<'_> {
         let (error, clock_error) =
             (stamped.0.checked_sub(Timestamp::RUN_START.plus(Duration(self.view.at().0)).0)?, clock_error(self.view, broker));
         (clock_error.abs() >= 1_000 && error.abs_diff(clock_error) < 500).then(|| {
-            format!(" The timestamp is {}, because the clock of {} is {}.", clock(stamped), self.name(broker), skew(clock_error))
+            format!(" The leader sets the timestamp, {}, by its own clock, which is {}.", clock(stamped), skew(clock_error))
         })
     }
 
@@ -168,13 +185,17 @@ impl Narrator<'_> {
         });
         let waited =
             self.parts.iter().filter_map(|event| self.flow.history.outcomes.get(&event.step)).map(|(_, waited)| *waited).max()?;
-        let sentence = |(client, records): &(ProcessId, Vec<(TopicPartition, Acks, Option<Offset>, Digest)>)| {
+        let sentence = |(client, records): &(ProcessId, Vec<Acknowledged>)| {
             let (client, what) = (self.name(*client), self.records(&records.iter().map(|record| record.3).collect::<Vec<_>>()));
             let (id, acks, offset, digest) = *records.last()?;
             let Some((partition, offset)) = self.view.partition(id).zip(offset) else {
                 return Some(format!("With acks=0, {client} assumes that {what} arrived."));
             };
-            let after = if waited >= SLOW { format!(", after waiting {}", span(waited)) } else { String::new() };
+            let after = if waited >= SLOW {
+                format!(", after waiting {}{}", if self.parts.len() > 1 { "up to " } else { "" }, span(waited))
+            } else {
+                String::new()
+            };
             let holders: Vec<_> = partition.holders(offset, digest).map(|replica| replica.broker).collect();
             let risk = match holders.as_slice() {
                 [only] if partition.replicas.len() > 1 => {
@@ -195,11 +216,16 @@ impl Narrator<'_> {
         let (client, what) = (self.name(first.process), self.records(&digests.first()?.1));
         match &first.fact {
             Fact::Client(ClientFact::SendFailed { code, partition, .. }) => {
-                let leader = self.view.partition(*partition).and_then(|it| it.leader_id()).map(ProcessId::Broker);
+                let leader = self.view.partition(*partition).and_then(PartitionView::leader_id).map(ProcessId::Broker);
                 let skewed = leader
                     .filter(|leader| *code == tribunal::error::ErrorCode::InvalidTimestamp && clock_error(self.view, *leader) != 0);
-                let why =
-                    skewed.map(|it| format!(" The clock of the leader {} is {}.", self.name(it), skew(clock_error(self.view, it))));
+                let why = skewed.map(|it| {
+                    format!(
+                        " The leader {} compares the record's timestamp with its own clock, which is {}.",
+                        self.name(it),
+                        skew(clock_error(self.view, it))
+                    )
+                });
                 Some(format!("{client} fails to write {what} ({}).{}", code.name(), why.unwrap_or_default()))
             }
             Fact::Client(ClientFact::SendUnknown { code, .. }) => {
@@ -211,8 +237,8 @@ impl Narrator<'_> {
 
     fn loss(&self, event: &Event) -> Option<String> {
         let losses = self.flow.history.losses.get(&self.step.partition?)?.until(self.step.step);
-        let digests: Vec<Digest> =
-            losses.iter().rev().take_while(|(step, _)| *step >= event.step).map(|(_, (_, digest))| *digest).collect();
+        let recent = losses.iter().skip(losses.partition_point(|(step, _)| *step < event.step));
+        let digests: Vec<Digest> = recent.map(|(_, (_, digest))| *digest).collect();
         let (what, broker) = (self.records(&digests), self.name(event.process));
         let lost = verb(digests.len(), "The record was acknowledged but is lost.", "The records were acknowledged but are lost.");
         Some(match &event.fact {
@@ -222,6 +248,16 @@ impl Narrator<'_> {
             }
             _ => format!("No replica has {what}. {lost}"),
         })
+    }
+
+    fn recovery(&self) -> Option<String> {
+        let first = self.parts.first()?;
+        let Fact::Log(LogFact::LogRecovered { recovery }) = &first.fact else { return None };
+        let missing = offsets(recovery.end, self.flow.history.shortened.get(&first.step)?.previous()?);
+        let (name, partition) = (self.name(first.process), self.partitions([recovery.partition]));
+        let (others, count) = self.names(self.parts.iter().map(|event| event.process).filter(|it| *it != first.process), "broker");
+        let others = if count == 0 { String::new() } else { format!(" Records are also missing on {others}.") };
+        Some(format!("{name} recovers {partition} without {missing}, which its disk did not keep.{others}"))
     }
 
     fn retention(&self) -> Option<String> {
@@ -286,8 +322,9 @@ impl Narrator<'_> {
             format!("{} whose {} a newer record", counted(superseded, "record"), verb(superseded, "key has", "keys have"))
         }));
         removed.extend((tombstones > 0).then(|| format!("{} older than delete.retention.ms", counted(tombstones, "tombstone"))));
-        (!removed.is_empty())
-            .then(|| format!("Compaction removes {}. The other records keep their offsets.", removed.join(" and ")))
+        (!removed.is_empty()).then(|| {
+            format!("Compaction removes {}. It ignores the active segment, and it never changes an offset.", removed.join(" and "))
+        })
     }
 
     fn transaction(&self) -> Option<String> {
@@ -299,14 +336,14 @@ impl Narrator<'_> {
         for event in &self.parts {
             if let Fact::Client(ClientFact::TransactionReturned { id, .. }) = &event.fact {
                 all.push(format!(
-                    "{} takes over the transactional ID {id}, which fences any earlier instance.",
+                    "{} takes over the transactional ID \"{id}\", which fences any earlier instance.",
                     self.name(event.process)
                 ));
             }
         }
         all.extend(grouped(ended).into_iter().map(|(is_committed, partitions)| match is_committed {
             true => format!(
-                "The transaction commits with a marker in {}. Consumers with read_committed can now read its records.",
+                "The transaction commits with a marker in {}. Once the marker is replicated, read_committed consumers can read its records.",
                 self.partitions(partitions)
             ),
             false => format!(

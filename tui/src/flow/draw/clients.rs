@@ -187,7 +187,9 @@ impl Painter<'_> {
         let Some(id) = reader.group() else {
             let has_started = self.flow.history.tracks.get(&track).is_some_and(|track| track.position.at(self.step).is_some());
             return match reader.members.first() {
-                _ if !has_started => waiting(&reader.name, "not yet"),
+                _ if !has_started => {
+                    Owner { status: vec!["not started".to_owned(), "waiting".to_owned()], ..waiting(&reader.name, "") }
+                }
                 Some(process) => client(*process),
                 None => Owner { name: reader.name.clone(), process: None, status: Vec::new(), tone: Tone::Plain },
             };

@@ -21,6 +21,7 @@ pub(super) enum Symbol {
     Repeated(bool),
     Skipped,
     ActiveController,
+    Fenced,
 }
 
 /// The symbols with their meanings. If the legend is too short for all of them, the first ones are kept.
@@ -42,9 +43,10 @@ const MEANINGS: &[(Symbol, &str)] = &[
     (Symbol::Bar(Fill::Backlog), "lag"),
     (Symbol::Marker(Marker::Committed), "committed offset"),
     (Symbol::Marker(Marker::HighWatermark), "high watermark"),
-    (Symbol::Parentheses, "not yet replicated"),
-    (Symbol::Record(RecordState::Pending), "not yet replicated"),
-    (Symbol::Bar(Fill::Pending), "not yet replicated"),
+    (Symbol::Parentheses, "not yet readable"),
+    (Symbol::Record(RecordState::Pending), "not yet readable"),
+    (Symbol::Bar(Fill::Pending), "not yet readable"),
+    (Symbol::Fenced, "cannot lead"),
     (Symbol::Processed, "processed"),
     (Symbol::Read, "read"),
     (Symbol::ActiveController, "active"),
@@ -66,6 +68,7 @@ impl Symbol {
             Self::Read | Self::Processed => text("✓", Tone::Good),
             Self::Repeated(has_sign) => text(if has_sign { "2×" } else { "2" }, Tone::Bad),
             Self::Skipped => text("!", Tone::Bad),
+            Self::Fenced => text("fenced:", Tone::Bad),
             Self::ActiveController => text("*", Tone::Leader),
         }
     }

@@ -126,7 +126,13 @@ impl<'a> Painter<'a> {
         let name = format!("partition {index}");
         self.frame.targets.push(Target::Partition { partition: lane.id, at: (layout.label_x, y), width: width(&name) });
         let (in_sync, all) = (partition.isr().len(), partition.committed.as_ref().map_or(0, |facts| facts.replicas.len()));
-        let sync = if all > 1 { format!("{in_sync} of {all} in sync") } else { String::new() };
+        // A broker that is down stays in the ISR until the controller or the leader removes it.
+        let down = partition.replicas.iter().filter(|log| !log.is_up && partition.is_in_sync(log.broker)).count();
+        let sync = match down {
+            _ if all <= 1 => String::new(),
+            0 => format!("{in_sync} of {all} in sync"),
+            _ => format!("ISR: {} up, {down} down", in_sync.saturating_sub(down)),
+        };
         let key = |(_, digest): &(Offset, Digest)| self.flow.history.sent.get(digest)?.record.key.as_ref().map(label);
         let lost = match shown.lost.iter().map(key).collect::<Option<Vec<_>>>() {
             _ if shown.lost.is_empty() => String::new(),
@@ -137,7 +143,7 @@ impl<'a> Painter<'a> {
                 if shown.lost.len() == LOST_MAX { " or more" } else { "" }
             ),
         };
-        let sync_tone = if in_sync < all { Tone::Bad } else { Tone::Dim };
+        let sync_tone = if in_sync < all || down > 0 { Tone::Bad } else { Tone::Dim };
         let gap = if layout.is_narrow { 2 } else { 3 };
         self.texts((layout.label_x, y), (gap, layout.columns - 1), [(name, tone), leader, (lost, Tone::Bad), (sync, sync_tone)]);
     }
@@ -210,7 +216,7 @@ impl<'a> Painter<'a> {
                 self.detail(layout, log, (*slot, y + 1));
             }
         }
-        let mut markers = vec![(log.high_watermark, Marker::HighWatermark)];
+        let mut markers = vec![(high_watermark(layout, shown, log), Marker::HighWatermark)];
         let stable = transactions.map(|known| known.last_stable_offset(log.high_watermark));
         markers.extend(stable.filter(|_| self.focus.has(Layer::Transactions)).map(|offset| (offset, Marker::StableOffset)));
         if layout.detail == Detail::SegmentAges {
@@ -237,7 +243,8 @@ impl<'a> Painter<'a> {
 
     fn bar(&mut self, layout: &Layout, (block, shown): (&Block, &Shown<'_>), log: &ReplicaView, y: i32) {
         let column = |offset: Offset| shown.scale.nearest(offset.max(log.start));
-        let (start, stored) = (column(log.start), column(log.high_watermark.min(log.end)));
+        let high_watermark = high_watermark(layout, shown, log);
+        let (start, stored) = (column(log.start), column(high_watermark.min(log.end)));
         let consumed = match block.readers.as_slice() {
             [place] if layout.is_table => {
                 let lag = self.flow.history.lag(&self.flow.cast, self.view, (place.reader, block.lane), self.step);
@@ -245,7 +252,7 @@ impl<'a> Painter<'a> {
             }
             _ => stored,
         };
-        let end = if log.end > log.high_watermark { column(log.end).max(stored + 1) + 1 } else { 0 };
+        let end = if log.end > high_watermark { column(log.end).max(stored + 1) + 1 } else { 0 };
         for (from, to, fill) in
             [(start, consumed, Fill::Stored), (consumed, stored, Fill::Backlog), (stored + 1, end, Fill::Pending)]
         {
@@ -282,6 +289,7 @@ impl<'a> Painter<'a> {
             _ => RecordState::Stored,
         };
         let text = match cell.key {
+            _ if !self.has_labels(layout, shown.lane) => String::new(),
             _ if shown.lane.markers.contains(&cell.offset) && !history.sent.contains_key(&cell.digest) => String::new(),
             Some(key) if shown.lane.is_internal => self.flow.names.keys(id).words(key, crate::flow::cast::LABEL_MAX),
             Some(key) => label(key),
@@ -312,7 +320,8 @@ impl<'a> Painter<'a> {
 
     /// Draws an offset at which a replica has no record.
     fn gap(&mut self, layout: &Layout, (shown, log): (&Shown<'_>, &ReplicaView), (slot, y): (Slot, i32)) {
-        if let Some((_, digest)) = shown.lost.iter().find(|(offset, _)| *offset == slot.offset).filter(|_| log.is_up) {
+        let is_main = log.broker == shown.main.broker;
+        if let Some((_, digest)) = shown.lost.iter().find(|(offset, _)| *offset == slot.offset).filter(|_| is_main && log.is_up) {
             let key = self.flow.history.sent.get(digest).and_then(|sent| sent.record.key.as_ref());
             let text = self.cell_text(layout, shown.lane, (key.map(label).unwrap_or_default(), RecordState::Lost), slot.width);
             self.cell((slot.x, y), slot.width, (text, self.color(key)), RecordState::Lost, false);
@@ -321,12 +330,17 @@ impl<'a> Painter<'a> {
         }
     }
 
+    /// Returns whether the cells of a partition show the records' keys or initials.
+    fn has_labels(&self, layout: &Layout, lane: &Lane) -> bool {
+        matches!(layout.cells, Cells::Keys { .. }) || (self.flow.is_light && lane.has_distinct_initials())
+    }
+
     /// Returns the text of a cell: the key with a sign for the record's state, or an empty string if the state's glyph must do.
     fn cell_text(&self, layout: &Layout, lane: &Lane, (key, state): (String, RecordState), room: i32) -> String {
         let key = match layout.cells {
+            _ if !self.has_labels(layout, lane) => return String::new(),
             Cells::Keys { .. } => key,
-            _ if self.flow.is_light && lane.has_distinct_initials() => key.chars().take(1).collect(),
-            _ => return String::new(),
+            _ => key.chars().take(1).collect(),
         };
         let signed = format!("{key}{}", state.glyph());
         let texts = match state {
@@ -391,5 +405,16 @@ impl<'a> Painter<'a> {
                 self.text((x + 1, y), text, Tone::Plain);
             }
         }
+    }
+}
+
+/// Returns the offset at which a replica's high watermark is drawn. A follower learns the high watermark one fetch later. A bar is too
+/// coarse to show that delay, which would make the follower's log look longer than the leader's.
+fn high_watermark(layout: &Layout, shown: &Shown<'_>, log: &ReplicaView) -> Offset {
+    match layout.cells {
+        Cells::Bar { .. } if shown.partition.is_in_sync(log.broker) => {
+            shown.main.high_watermark.min(log.end).max(log.high_watermark)
+        }
+        _ => log.high_watermark,
     }
 }

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tribunal::event::{ClientFact, Event, Fact, LogFact, event_at};
 use tribunal::ids::{BrokerId, Digest, Offset, ProcessId, Step, TopicPartition};
 use tribunal::trace::View;
+use tribunal::trace::view::ProcessView;
 
 use super::cast::label;
 use super::focus::{FlowOptions, Focus};
@@ -42,8 +43,10 @@ struct Transfer {
     /// The record's offset, or `None` if the record has not reached a log.
     offset: Option<Offset>,
     digest: Option<Digest>,
-    /// The broker whose log the record enters.
+    /// The broker that stores or acknowledges the record.
     broker: Option<BrokerId>,
+    /// The process that reports the transfer.
+    process: ProcessId,
     is_acknowledgment: bool,
 }
 
@@ -101,18 +104,30 @@ pub(super) fn frame(flow: &Flow, events: &[Event], view: &View, step: Step, opti
     painter.panels(&layout);
     painter.legend(&layout);
     let moves = painter.moves();
-    painter.frame.items.sort_unstable();
+    painter.frame.items.sort_by_key(|item| item.shape.depth());
     FlowFrame { rows: layout.rows, moves, ..painter.frame }
 }
 
 fn transfers(flow: &Flow, events: &[Event], current: &FlowStep) -> Vec<Transfer> {
     let mut all = Vec::new();
     for event in current.events.iter().take(CURRENT_MAX).filter_map(|step| event_at(events, *step)) {
-        let broker = if let ProcessId::Broker(broker) = event.process { Some(broker) } else { None };
+        let broker = match (event.process, &event.fact) {
+            (ProcessId::Broker(broker), _) => Some(broker),
+            (_, Fact::Client(ClientFact::SendAcknowledged { by, .. })) => *by,
+            _ => None,
+        };
         let (write, read) = (Route::Write(event.process), flow.cast.reader_of(event).map(Route::Read));
         let mut add = |partition: &TopicPartition, route: Option<Route>, offset, digest| {
-            let is_acknowledgment = current.kind == StepKind::Acknowledge;
-            all.extend(route.map(|route| Transfer { partition: *partition, route, offset, digest, broker, is_acknowledgment }));
+            let (process, is_acknowledgment) = (event.process, current.kind == StepKind::Acknowledge);
+            all.extend(route.map(|route| Transfer {
+                partition: *partition,
+                route,
+                offset,
+                digest,
+                broker,
+                process,
+                is_acknowledgment,
+            }));
         };
         match &event.fact {
             Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
@@ -126,7 +141,7 @@ fn transfers(flow: &Flow, events: &[Event], current: &FlowStep) -> Vec<Transfer>
                 records.for_each(|record| add(partition, broker.map(Route::Replicate), Some(record.offset), Some(record.digest)));
             }
             Fact::Client(ClientFact::SendInvoked { partition, record, .. }) => {
-                add(partition, Some(write), None, Some(record.digest))
+                add(partition, Some(write), None, Some(record.digest));
             }
             Fact::Client(ClientFact::SendRetried { partition, .. }) => {
                 add(partition, Some(write), None, flow.history.outcomes.get(&event.step).map(|(digest, _)| *digest));
@@ -138,7 +153,7 @@ fn transfers(flow: &Flow, events: &[Event], current: &FlowStep) -> Vec<Transfer>
                 poll.records.iter().take(CURRENT_MAX).for_each(|it| add(&poll.partition, read, Some(it.offset), Some(it.digest)));
             }
             Fact::Client(ClientFact::RecordProcessed { partition, offset, digest }) => {
-                add(partition, read, Some(*offset), Some(*digest))
+                add(partition, read, Some(*offset), Some(*digest));
             }
             Fact::Client(ClientFact::RecordsFetched { partition, from, to, .. }) => {
                 (from.0..to.0).take(CURRENT_MAX).for_each(|offset| add(partition, read, Some(Offset(offset)), None));
@@ -218,8 +233,10 @@ impl Painter<'_> {
     ) {
         path.dedup();
         let link = ends.map(|[one, other]| self.link(one, other));
-        let is_up = ends.is_some_and(|ends| ends.iter().all(|end| self.view.process(*end).is_none_or(|known| known.is_up())));
-        let is_active = self.transfers.iter().any(|transfer| (transfer.partition, transfer.route) == route);
+        let is_up = ends.is_some_and(|ends| ends.iter().all(|end| self.view.process(*end).is_none_or(ProcessView::is_up)));
+        // A consumer that has lost its partition may still process records, but the arrow leads to the new owner.
+        let is_end = |process| !matches!(process, ProcessId::Client(_)) || ends.is_none_or(|ends| ends.contains(&process));
+        let is_active = self.transfers.iter().any(|it| (it.partition, it.route) == route && is_end(it.process));
         let state = match link {
             _ if is_active => ArrowState::Active,
             Some(Link::Fine) if is_up => ArrowState::Idle,

@@ -4,7 +4,7 @@ use tribunal::event::{GroupKind, GroupState, counted};
 use tribunal::ids::{ProcessId, Step, TopicPartition};
 use tribunal::scenario::Layer;
 use tribunal::time::{Duration, Instant};
-use tribunal::trace::view::GroupView;
+use tribunal::trace::view::{GroupView, OwnedView};
 
 use super::Painter;
 use crate::flow::cast::{Reader, columns, label};
@@ -29,11 +29,11 @@ pub(in crate::flow) fn protocol(group: &GroupView) -> &'static str {
 impl Painter<'_> {
     pub(super) fn omissions(&mut self, layout: &Layout) {
         let Some((y, [partitions, producers, readers])) = layout.omitted else { return };
-        let is_hidden = |lane: &&usize| layout.blocks.iter().all(|block| block.lane != **lane);
-        let hidden =
-            self.focus.lanes.iter().filter(is_hidden).filter_map(|lane| self.view.partition(self.flow.cast.lanes.get(*lane)?.id));
         let is_behind = |facts: &tribunal::event::PartitionFacts| facts.leader.is_none() || facts.isr.len() < facts.replicas.len();
-        let behind = hidden.filter(|partition| partition.committed.as_deref().is_some_and(is_behind)).count();
+        let is_hidden =
+            |lane: &usize| self.focus.lanes.binary_search(lane).is_ok() && layout.blocks.iter().all(|it| it.lane != *lane);
+        let unhealthy = self.view.partitions().filter(|partition| partition.committed.as_deref().is_some_and(is_behind));
+        let behind = unhealthy.filter_map(|partition| self.flow.cast.lane_index(partition.partition)).filter(is_hidden).count();
         let health = if behind == 0 { "all in sync".to_owned() } else { format!("{behind} not in sync") };
         let texts = [
             (partitions > 0).then(|| {
@@ -70,8 +70,11 @@ impl Painter<'_> {
     fn group(&mut self, layout: &Layout, (index, reader): (usize, &Reader), (x, y, rows): (i32, i32, i32)) {
         let Some(group) = reader.group().and_then(|id| self.view.group(id)) else { return };
         let is_rebalancing = !matches!(group.state, None | Some(GroupState::Stable | GroupState::Empty | GroupState::Dead));
+        let is_released = |owned: &std::sync::Arc<OwnedView>| owned.holdings.iter().rev().take(8).all(|it| it.end.is_some());
         let state = match group.state {
             _ if is_rebalancing => ("rebalancing".to_owned(), Tone::Bad),
+            // The coordinator considers the group stable between the rounds of a cooperative rebalance.
+            Some(GroupState::Stable) if group.owned.iter().take(64).any(is_released) => ("handover".to_owned(), Tone::Bad),
             Some(GroupState::Stable) => ("stable".to_owned(), Tone::Good),
             _ => ("no members".to_owned(), Tone::Dim),
         };
@@ -116,9 +119,13 @@ impl Painter<'_> {
         let owning = |owned: &[TopicPartition]| {
             let indexes: Vec<String> = owned.iter().take(64).map(|it| it.partition.to_string()).collect();
             let is_one_topic = owned.windows(2).all(|pair| pair.first().map(|it| it.topic) == pair.last().map(|it| it.topic));
-            let listed = [format!("reads {}", indexes.join(", ")), indexes.join(", "), indexes.join(",")]
-                .into_iter()
-                .filter(|_| is_one_topic);
+            let listed = [
+                format!("{} {}", verb(owned.len(), "partition", "partitions"), indexes.join(", ")),
+                indexes.join(", "),
+                indexes.join(","),
+            ]
+            .into_iter()
+            .filter(|_| is_one_topic);
             listed.chain([counted(owned.len(), "partition"), "reading".to_owned()]).collect::<Vec<_>>()
         };
         if reader.members.is_empty() {
@@ -141,6 +148,7 @@ impl Painter<'_> {
             let (status, tone) = match self.trouble(*process) {
                 Some(word) => (word, if word == "closed" { Tone::Dim } else { Tone::Bad }),
                 None if !known.owns.is_empty() => return Some((self.name(*process), owning(&known.owns), Tone::Plain)),
+                None if known.member.is_none() && has_owned(*process) => ("left", Tone::Dim),
                 None if is_rebalancing && has_owned(*process) => ("stopped", Tone::Bad),
                 None if known.member.is_none() => ("joining", Tone::Dim),
                 None if is_rebalancing => ("waiting", Tone::Dim),
@@ -154,7 +162,7 @@ impl Painter<'_> {
     fn backlog(&mut self, layout: &Layout, (index, reader): (usize, &Reader), (x, y, rows): (i32, i32, i32)) {
         let (history, cast) = (&self.flow.history, &self.flow.cast);
         let Some(totals) = history.consumption.get(index) else { return };
-        let lag: u64 = reader.lanes.iter().map(|lane| history.lag(cast, self.view, (index, *lane), self.step)).sum();
+        let lag = history.total_lag(cast, self.view, index, self.step);
         self.text((x, y), lag.to_string(), Tone::Plain);
         // The scale covers the whole run, so that earlier columns keep their height.
         let peak = totals.lag.until(Step(u32::MAX)).iter().map(|(_, lag)| *lag).max().unwrap_or(0).max(8);

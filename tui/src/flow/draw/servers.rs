@@ -6,6 +6,7 @@ use tribunal::time::Duration;
 use tribunal::trace::view::{ProcessState, ProcessView};
 
 use super::Painter;
+use super::legend::Symbol;
 use crate::flow::cast::columns;
 use crate::flow::frame::{CardKind, Target, Tone};
 use crate::flow::words::{clock, clock_error, fitting, skew, span, wall_clock, width};
@@ -137,8 +138,10 @@ impl<'a> Painter<'a> {
             "active" if !self.flow.regions.is_empty() && !is_narrow => "controller*",
             other => other,
         };
-        if state == "controller*" {
-            self.symbols.insert(super::legend::Symbol::ActiveController);
+        match state {
+            "controller*" => _ = self.symbols.insert(Symbol::ActiveController),
+            "fenced" => _ = self.symbols.insert(Symbol::Fenced),
+            _ => {}
         }
         self.card(at, size, if outage(server).is_some() { CardKind::Down } else { CardKind::Process });
         self.texts(at, (1, at.0 + size.0), [(self.name(server.process), Tone::Strong), (state.to_owned(), tone)]);

@@ -5,19 +5,18 @@
 //! whole way through the cluster and later records show only what is new. Under a steady load, periodic summaries replace the
 //! individual records.
 
+mod classify;
+
 use std::collections::BTreeMap;
 
-use tribunal::event::{
-    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, NetworkFact, ReplicaFact, TransactionCall,
-    TransactionFact, WorldFact, event_at,
-};
-use tribunal::ids::{Digest, ProcessId, Step, TopicPartition};
+use tribunal::event::{Event, Fact, ReplicaFact, event_at};
+use tribunal::ids::{ProcessId, Step, TopicPartition};
 use tribunal::scenario::Layer;
 use tribunal::time::{Duration, Instant};
 
 use super::cast::Cast;
 use super::focus::Script;
-use super::history::{History, Remark, SLOW};
+use super::history::{History, Remark};
 
 /// The number of records above which steps summarize the traffic.
 const LIGHT_RECORDS: u64 = 30;
@@ -31,6 +30,8 @@ const LOOKBACK: usize = 16;
 const DULL: i32 = 40;
 /// The time before the end of a run within which the guide's last stop ends the lesson.
 const ENDING: Duration = Duration::from_millis(1_100);
+/// The time that an operator's change is given to take effect before its step is shown.
+const ADMIN_DELAY: Duration = Duration::from_millis(25);
 /// The importance of a step that is never dropped.
 const ESSENTIAL: i32 = 10_000;
 
@@ -58,7 +59,7 @@ pub enum StepKind {
     SendError,
     /// A consumer starts at a position that skips or repeats records.
     Position,
-    /// A client, a broker or a coordinator reports an error that has no kind of its own.
+    /// A client, a broker or a coordinator reports an error that no other kind covers.
     Error,
     Fault,
     Heal,
@@ -68,6 +69,8 @@ pub enum StepKind {
     Isr,
     Loss,
     Truncate,
+    /// A restarted broker finds that its log lacks the records that had not reached the disk.
+    Recover,
     Controller,
     /// An operator changes a topic, a setting, an ACL or a password.
     Admin,
@@ -89,7 +92,7 @@ impl StepKind {
         match self {
             Self::Opening | Self::Guide | Self::Result => ESSENTIAL,
             Self::Violation | Self::Loss => 130,
-            Self::Down | Self::Fault => 110,
+            Self::Down | Self::Fault | Self::Recover => 110,
             Self::Election | Self::Position | Self::Truncate | Self::Controller | Self::Admin | Self::Clock => 100,
             Self::Revoke | Self::Retention | Self::Compaction | Self::Transaction | Self::Leave => 95,
             Self::Retry | Self::Deduplicate | Self::SendError | Self::Error | Self::Up | Self::Assign | Self::Pause => 90,
@@ -159,7 +162,9 @@ impl StepKind {
     #[must_use]
     pub fn layer(self) -> Layer {
         match self {
-            Self::Replicate | Self::HighWatermark | Self::Election | Self::Isr | Self::Loss | Self::Truncate => Layer::Replicas,
+            Self::Replicate | Self::HighWatermark | Self::Election | Self::Isr | Self::Loss | Self::Truncate | Self::Recover => {
+                Layer::Replicas
+            }
             Self::Join | Self::Leave | Self::Revoke | Self::Assign => Layer::Group,
             Self::Retention | Self::Clock => Layer::Time,
             Self::Compaction => Layer::Keys,
@@ -305,8 +310,15 @@ impl Source<'_> {
         if has_summaries {
             self.summarize(&mut steps);
         }
-        for step in &mut steps {
+        let mut next = Step(u32::MAX);
+        for step in steps.iter_mut().rev() {
+            // A new topic or partition is drawn only after the controllers have committed it and its leader has started.
+            if step.kind == StepKind::Admin && step.stop.is_none() {
+                let count = self.events.partition_point(|event| event.step < next && event.at.since(step.at) <= ADMIN_DELAY);
+                self.events.get(count.saturating_sub(1)).into_iter().for_each(|last| (step.step, step.at) = (last.step, last.at));
+            }
             step.shown = crate::screen::recording::with_links(self.events, step.step);
+            next = step.step;
         }
         steps
     }
@@ -354,159 +366,6 @@ impl Source<'_> {
                 steps.insert(index, FlowStep::pause(event, StepKind::Summary));
             }
         }
-    }
-
-    /// Returns the step that an event would form on its own, or `None` if the event is routine or concerns nothing that is shown.
-    fn classify(&self, event: &Event) -> Option<FlowStep> {
-        let (kind, partition) = match &event.fact {
-            Fact::Client(fact) => self.client(event, fact)?,
-            Fact::Log(fact) => self.log(fact)?,
-            Fact::Group(fact) => self.group(event, fact)?,
-            Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, .. }) => (StepKind::HighWatermark, Some(*partition)),
-            Fact::Controller(fact) => self.controller(event, fact)?,
-            _ => (self.other(event)?, None),
-        };
-        if let Some(partition) = partition
-            && !self.script.shows(self.cast, self.cast.lane_index(partition)?, event.step)
-        {
-            return None;
-        }
-        if matches!(kind, StepKind::Replicate | StepKind::HighWatermark) && !self.script.may_show(Layer::Replicas, event.step) {
-            return None;
-        }
-        let remark = self.history.remarks.get(&event.step).copied();
-        let is_slow = self.history.outcomes.get(&event.step).is_some_and(|(_, waited)| *waited >= SLOW);
-        let losses = partition.and_then(|partition| self.history.losses.get(&partition)).map(|losses| losses.until(Step(u32::MAX)));
-        let is_doomed = |digest: Digest| losses.unwrap_or_default().iter().take(8).any(|(_, (_, lost))| *lost == digest);
-        let is_notable = match &event.fact {
-            Fact::Client(ClientFact::SendAcknowledged { digest, .. }) => is_doomed(*digest),
-            Fact::Log(LogFact::RecordsAppended { batch, .. } | LogFact::RecordsReplicated { batch, .. }) => {
-                batch.records.iter().any(|record| is_doomed(record.digest))
-            }
-            // A consumer that catches up shows what the log still contains.
-            Fact::Client(ClientFact::PollReturned { poll }) => poll.records.len() > 1,
-            _ => false,
-        };
-        let is_troubled = remark.is_some() || is_slow || is_notable;
-        Some(FlowStep { partition, remark, is_troubled, reader: self.cast.reader_of(event), ..FlowStep::new(event, kind) })
-    }
-
-    fn client(&self, event: &Event, fact: &ClientFact) -> Option<(StepKind, Option<TopicPartition>)> {
-        let processes = || self.cast.reader_of(event).and_then(|index| self.cast.readers.get(index)).is_some_and(|it| it.processes);
-        Some(match fact {
-            ClientFact::SendInvoked { partition, record, .. } => {
-                let stored = self.history.sent.get(&record.digest)?.first_stored;
-                stored.is_none_or(|stored| stored.since(event.at) >= SLOW).then_some((StepKind::Send, Some(*partition)))?
-            }
-            ClientFact::SendAcknowledged { partition, .. } => (StepKind::Acknowledge, Some(*partition)),
-            ClientFact::SendRetried { partition, .. } => (StepKind::Retry, Some(*partition)),
-            ClientFact::SendFailed { partition, .. } | ClientFact::SendUnknown { partition, .. } => {
-                (StepKind::SendError, Some(*partition))
-            }
-            // A poll of one record is followed by its processing, which says the same.
-            ClientFact::PollReturned { poll } if poll.records.len() > usize::from(processes()) => {
-                (StepKind::Read, Some(poll.partition))
-            }
-            ClientFact::RecordsFetched { partition, .. } => (StepKind::Read, Some(*partition)),
-            ClientFact::RecordProcessed { partition, .. } => (StepKind::Process, Some(*partition)),
-            ClientFact::PositionSet { partition, .. } if self.history.remarks.contains_key(&event.step) => {
-                (StepKind::Position, Some(*partition))
-            }
-            ClientFact::ReadFailed { partition, .. } | ClientFact::TruncationDetected { partition, .. } => {
-                (StepKind::Error, Some(*partition))
-            }
-            ClientFact::SendRefused { .. }
-            | ClientFact::PollOverdue { .. }
-            | ClientFact::CommitAnswered { code: Some(_), .. }
-            | ClientFact::TransactionReturned { code: Some(_), .. }
-            | ClientFact::TransactionCallRefused { .. } => (StepKind::Error, None),
-            ClientFact::TransactionReturned { call: TransactionCall::Init, .. } => (StepKind::Transaction, None),
-            ClientFact::PartitionsRevoked { partitions, .. } | ClientFact::PartitionsLost { partitions, .. } => {
-                (!partitions.is_empty()).then_some((StepKind::Revoke, None))?
-            }
-            ClientFact::PartitionsAssigned { partitions, .. } => (!partitions.is_empty()).then_some((StepKind::Assign, None))?,
-            ClientFact::PartitionsPaused { partitions } | ClientFact::PartitionsResumed { partitions } => {
-                (StepKind::Pause, partitions.first().copied())
-            }
-            _ => return None,
-        })
-    }
-
-    fn log(&self, fact: &LogFact) -> Option<(StepKind, Option<TopicPartition>)> {
-        let is_marker = |partition, offset| self.cast.lane(partition).is_some_and(|lane| lane.markers.contains(&offset));
-        let (kind, partition) = match fact {
-            LogFact::RecordsAppended { partition, batch } if !is_marker(*partition, batch.base) => (StepKind::Append, *partition),
-            LogFact::RecordsReplicated { partition, .. } => (StepKind::Replicate, *partition),
-            LogFact::BatchRecognised { partition, .. } => (StepKind::Deduplicate, *partition),
-            LogFact::LogTruncated { partition, from, to, .. } if from > to => (StepKind::Truncate, *partition),
-            LogFact::LogStartAdvanced { partition, old, new } if new > old => (StepKind::Retention, *partition),
-            LogFact::SegmentCleaned { cleaned } if !cleaned.dropped.is_empty() => (StepKind::Compaction, cleaned.partition),
-            LogFact::TransactionEnded { partition, .. } => (StepKind::Transaction, *partition),
-            _ => return None,
-        };
-        Some((kind, Some(partition)))
-    }
-
-    fn group(&self, event: &Event, fact: &GroupFact) -> Option<(StepKind, Option<TopicPartition>)> {
-        let is_external = |group| {
-            self.cast.reader_of_group(group).and_then(|it| self.cast.readers.get(it)).is_some_and(|it| it.members.is_empty())
-        };
-        Some(match fact {
-            GroupFact::MemberJoined { .. } => (StepKind::Join, None),
-            GroupFact::MemberLeft { .. } => (StepKind::Leave, None),
-            // Simulated consumers report when they receive their assignment.
-            GroupFact::AssignmentDecided { group, .. } if is_external(group) => (StepKind::Assign, None),
-            GroupFact::OffsetCommitted { partition, .. } if self.history.new_commits.contains(&event.step) => {
-                (StepKind::Commit, Some(*partition))
-            }
-            _ => return None,
-        })
-    }
-
-    fn controller(&self, event: &Event, fact: &ControllerFact) -> Option<(StepKind, Option<TopicPartition>)> {
-        Some(match fact {
-            ControllerFact::LeaderElected { partition, .. } => (StepKind::Election, Some(*partition)),
-            ControllerFact::PartitionChanged { partition, .. } if self.history.isr_changes.contains_key(&event.step) => {
-                (StepKind::Isr, Some(*partition))
-            }
-            ControllerFact::ControllerActivated { .. } => (StepKind::Controller, None),
-            ControllerFact::TopicCreated { topic }
-                if !tribunal::event::is_internal(&topic.name) && !self.history.reloads.contains(&event.step) =>
-            {
-                (StepKind::Admin, None)
-            }
-            ControllerFact::TopicDeleted { .. }
-            | ControllerFact::PartitionsAdded { .. }
-            | ControllerFact::ConfigChanged { .. }
-            | ControllerFact::ReassignmentStarted { .. }
-            | ControllerFact::ReassignmentCompleted { .. }
-            | ControllerFact::AclChanged { .. }
-            | ControllerFact::PasswordChanged { is_replaced: true, .. } => (StepKind::Admin, None),
-            _ => return None,
-        })
-    }
-
-    fn other(&self, event: &Event) -> Option<StepKind> {
-        let has_effect = |fault| self.history.faults.contains_key(fault);
-        Some(match &event.fact {
-            // Other faults have events of their own, such as a crash.
-            Fact::Fault(FaultFact::FaultStruck { fault, .. }) if has_effect(fault) => StepKind::Fault,
-            Fact::Fault(FaultFact::FaultHealed { fault, .. }) if has_effect(fault) => StepKind::Heal,
-            Fact::World(WorldFact::ProcessStopped { .. }) if matches!(event.process, ProcessId::Client(_)) => return None,
-            Fact::World(fact) if fact.is_end_of_process() => StepKind::Down,
-            Fact::World(WorldFact::ProcessPaused {}) => StepKind::Down,
-            Fact::World(WorldFact::ProcessStarted { incarnation }) if incarnation.0 > 1 => StepKind::Up,
-            Fact::World(WorldFact::ProcessResumed {}) => StepKind::Up,
-            Fact::World(WorldFact::ClockJumped { .. }) => StepKind::Clock,
-            Fact::World(WorldFact::CertificateExpired { .. } | WorldFact::CertificateRenewed { .. }) => StepKind::Admin,
-            Fact::Transaction(TransactionFact::TransactionTimedOut { .. }) => StepKind::Error,
-            Fact::Network(
-                NetworkFact::AccessDenied { is_repeated: false, .. }
-                | NetworkFact::LoginRefused { is_repeated: false, .. }
-                | NetworkFact::CertificateRefused { is_repeated: false, .. },
-            ) => StepKind::Error,
-            _ => return None,
-        })
     }
 }
 
