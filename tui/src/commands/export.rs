@@ -240,6 +240,8 @@ fn beats(model: &Model, from: Step, to: Step) -> Result<Vec<Step>, Problem> {
         return Err(Problem::new(format!("the recording would end at step {}, before it begins at step {}", to.0, from.0)));
     }
     let of_flow = model.steps_through_flow().then(|| model.flow().steps().iter().map(|it| it.step).collect::<Vec<_>>());
+    // If the range has no step of the Flow view, the view is recorded at the key events.
+    let of_flow = of_flow.filter(|steps| steps.iter().any(|step| (from..=to).contains(step)));
     let all = of_flow.as_ref().unwrap_or(&model.recording.beats);
     let (first, end) = (all.partition_point(|beat| *beat < from), all.partition_point(|beat| *beat <= to));
     let beats = all.get(first..end).unwrap_or_default();

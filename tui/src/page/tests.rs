@@ -45,7 +45,7 @@ fn a_link_shows_the_same_frame_elsewhere() {
 #[test]
 fn a_fault_that_was_tried_is_in_the_link() {
     let mut page = Page::default();
-    open(&mut page, "00-tour");
+    open(&mut page, "00-tour?view=logs");
     let tried = press(&mut page, &["ArrowRight", "f", "Enter"]);
     assert!(tried.link.starts_with("00-tour?fault=at=") && tried.link.ends_with("&view=futures"), "{}", tried.link);
     assert_eq!(elsewhere(&tried).command, tried.command);

@@ -92,15 +92,16 @@ fn tabs_width(model: &Model, columns: i32) -> i32 {
     tabs(model, columns).iter().map(|(words, _)| width(words)).sum()
 }
 
-/// Returns the tab labels, each with a number key and a view name. On a narrow screen, the last tabs show only their number unless
-/// they are active.
+/// Returns the tab labels, each with a number key and a view name. On a narrow screen, one tab named "more" replaces the last
+/// inactive tabs, whose labels are then empty.
 fn tabs(model: &Model, columns: i32) -> Vec<(String, bool)> {
     let tabs = |named: usize| -> Vec<(String, bool)> {
-        let tab = |(index, shows): (usize, ViewKind)| {
-            let is_shown = shows == model.shows;
-            let name = shows.name();
-            let name = if is_shown || index < named { &name } else { name.get(..1).unwrap_or_default() };
-            (if is_shown { format!("[{name}]") } else { format!(" {name} ") }, is_shown)
+        let first_hidden = ViewKind::ALL.into_iter().skip(named).find(|shows| *shows != model.shows);
+        let tab = |(index, shows): (usize, ViewKind)| match shows.name() {
+            name if shows == model.shows => (format!("[{name}]"), true),
+            name if index < named => (format!(" {name} "), false),
+            _ if Some(shows) == first_hidden => (" v more ".to_owned(), false),
+            _ => (String::new(), false),
         };
         ViewKind::ALL.into_iter().enumerate().map(tab).collect()
     };

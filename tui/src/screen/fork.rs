@@ -38,6 +38,8 @@ struct Undo {
     fork: Option<Arc<Fork>>,
     /// The cursor position to restore, or `None` if the user has not yet viewed the run that is being restored.
     cursor: Option<Step>,
+    /// The view that was shown before the change.
+    shows: ViewKind,
 }
 
 impl Model {
@@ -74,7 +76,12 @@ impl Model {
         }
         let recording = Arc::new(recording.shown_by(command));
         let cursor = Some(self.cursor());
-        let undo = Undo { recording: std::mem::replace(&mut self.recording, recording), fork: self.fork.take(), cursor };
+        let undo = Undo {
+            recording: std::mem::replace(&mut self.recording, recording),
+            fork: self.fork.take(),
+            cursor,
+            shows: self.shows,
+        };
         let original = undo.fork.as_ref().map_or_else(|| Arc::clone(&undo.recording), |fork| Arc::clone(&fork.original));
         self.guide = GuideState::default();
         self.compare(original, undo);
@@ -85,7 +92,7 @@ impl Model {
     /// Shows this run next to `original`, which is the same run with fewer changes applied.
     #[must_use]
     pub fn compared_with(mut self, original: Arc<Recording>) -> Self {
-        let undo = Undo { recording: Arc::clone(&original), fork: None, cursor: None };
+        let undo = Undo { recording: Arc::clone(&original), fork: None, cursor: None, shows: ViewKind::default() };
         self.compare(original, undo);
         self
     }
@@ -112,11 +119,11 @@ impl Model {
         self.recording = Arc::clone(&fork.undo.recording);
         self.fork.clone_from(&fork.undo.fork);
         self.after_exchange(fork.undo.cursor.unwrap_or_default());
+        if self.fork.is_none() && self.shows == ViewKind::Futures {
+            self.shows = Some(fork.undo.shows).filter(|shows| *shows != ViewKind::Futures).unwrap_or_default();
+        }
         if fork.undo.cursor.is_none() {
             self.move_to_opening();
-        }
-        if self.fork.is_none() && self.shows == ViewKind::Futures {
-            self.shows = ViewKind::default();
         }
         true
     }

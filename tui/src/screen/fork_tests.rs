@@ -33,6 +33,7 @@ fn the_run_without_the_changes_of_a_command_line_opens_at_its_beginning() {
     model.shows = ViewKind::Futures;
     press(&mut model, &[ScreenMessage::Undo]);
     let mut opened = Model::new(original);
+    opened.shows = model.shows;
     opened.move_to_opening();
     assert_eq!((model.cursor(), model.command()), (opened.cursor(), opened.command()));
     assert!(model.is_at_beginning() && model.fork.is_none());

@@ -146,8 +146,8 @@ const AFTER_VIEWS: &[Binding] = bindings! {
     Screen [Char('>')] ">" ScrollRight "scroll to later offsets" "";
     Screen [Char('g'), Code(KeyCode::Home)] "g" Start "go to the start of the run" "";
     Screen [Char('G'), Code(KeyCode::End)] "G" End "go to the end of the run" "";
-    Screen [Char('+'), Char('=')] "+" Faster "play faster" "";
-    Screen [Char('-')] "-" Slower "play slower" "";
+    Screen [Char('+'), Char('=')] "+" Faster "play faster (-: slower)" "";
+    Screen [Char('-')] "-" Slower "" "";
     Screen [Char('?')] "?" Help "show the keys, then the symbols" "";
     Screen [Char('q'), Control('c')] "q" Quit "quit" "";
     Help [Char('?'), Code(KeyCode::Tab)] "?" Help "next page" "next page";

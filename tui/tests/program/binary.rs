@@ -97,7 +97,7 @@ impl Terminal {
 
 #[test]
 fn a_story_opens_at_its_first_record_and_its_start_can_be_reached() {
-    let mut terminal = Terminal::open(&["watch", "06-lost-ack"]);
+    let mut terminal = Terminal::open(&["watch", "06-lost-ack", "--view", "logs"]);
     terminal.wait_for("what it is about", |screen| screen.contains("no follower has fetched"));
     terminal.wait_for("the first record", |screen| screen.contains("RecordsAppended"));
     terminal.press("g");
@@ -106,11 +106,23 @@ fn a_story_opens_at_its_first_record_and_its_start_can_be_reached() {
     assert_eq!(terminal.wait_for_end(), 0);
 }
 
+#[test]
+fn watch_opens_with_the_flow_view_and_the_arrow_keys_step_through_it() {
+    let mut terminal = Terminal::open(&["watch", "06-lost-ack"]);
+    let first = terminal.wait_for("the Flow view", |screen| screen.contains("Topic orders") && screen.contains("Producer"));
+    terminal.press("\x1b[C");
+    terminal.wait_for("the next step", |screen| screen != first && screen.contains("Topic orders"));
+    terminal.press("2");
+    terminal.wait_for("the Logs view", |screen| screen.contains("orders-0"));
+    terminal.press("q");
+    assert_eq!(terminal.wait_for_end(), 0);
+}
+
 #[cfg(unix)]
 #[test]
 fn a_signal_restores_the_terminal() {
     let mut terminal = Terminal::open(&["watch", "06-lost-ack"]);
-    terminal.wait_for("the lanes", |screen| screen.contains("orders-0"));
+    terminal.wait_for("the topic", |screen| screen.contains("Topic orders"));
     assert!(!terminal.is_as_it_was(), "the screen is open");
     let id = terminal.child.process_id().expect("it runs");
     let printed = std::process::Command::new("kill").args(["-TERM", &id.to_string()]).status().expect("kill can be run");
@@ -122,9 +134,9 @@ fn a_signal_restores_the_terminal() {
 #[test]
 fn a_run_opens_and_quitting_restores_the_terminal() {
     let mut terminal = Terminal::open(&["watch", "06-lost-ack"]);
-    let start = terminal.wait_for("the lanes", |screen| screen.contains("orders-0"));
+    let start = terminal.wait_for("the topic", |screen| screen.contains("Topic orders"));
     terminal.press("G");
-    let end = terminal.wait_for("another frame", |screen| screen != start && screen.contains("orders-0"));
+    let end = terminal.wait_for("another frame", |screen| screen != start && screen.contains("Topic orders"));
     terminal.press("g");
     terminal.wait_for("the first frame again", |screen| screen != end);
     terminal.press("?");
@@ -138,13 +150,13 @@ fn a_run_opens_and_quitting_restores_the_terminal() {
 #[test]
 fn it_follows_the_size_of_its_window() {
     let mut terminal = Terminal::open(&["watch", "06-lost-ack"]);
-    terminal.wait_for("the lanes", |screen| screen.contains("orders-0"));
+    terminal.wait_for("the topic", |screen| screen.contains("Topic orders"));
     for (rows, cols) in [(10, 30), (40, 140), (24, 80)] {
         terminal.master.resize(PtySize { rows, cols, pixel_width: 0, pixel_height: 0 }).expect("a pseudo-terminal can be resized");
         terminal.parser.screen_mut().set_size(rows, cols);
         terminal.read();
     }
-    terminal.wait_for("the lanes again", |screen| screen.contains("orders-0"));
+    terminal.wait_for("the topic again", |screen| screen.contains("Topic orders"));
     terminal.press("q");
     assert_eq!(terminal.wait_for_end(), 0);
     assert!(terminal.is_as_it_was());
@@ -153,7 +165,7 @@ fn it_follows_the_size_of_its_window() {
 #[test]
 fn ctrl_c_leaves_too() {
     let mut terminal = Terminal::open(&["watch", "06-lost-ack"]);
-    terminal.wait_for("the lanes", |screen| screen.contains("orders-0"));
+    terminal.wait_for("the topic", |screen| screen.contains("Topic orders"));
     terminal.press("\x03");
     terminal.wait_for_end();
     assert!(terminal.is_as_it_was());
@@ -166,7 +178,9 @@ fn an_exercise_is_graded_on_each_save_and_enter_shows_the_run_that_missed_it() {
     let mut terminal = Terminal::open(&["learn", "--dir", folder.to_str().expect("a plain name"), "watch", "06-durable"]);
     terminal.wait_for("the result of the starter", |screen| screen.contains("Press Enter to open the run."));
     terminal.press("\r");
-    terminal.wait_for("the run at its step", |screen| screen.contains("tribunal watch 06-lost-ack") && screen.contains("doomed"));
+    terminal.wait_for("the run at its step", |screen| {
+        screen.contains("tribunal watch 06-lost-ack") && screen.contains("acknowledged but is lost")
+    });
     terminal.press("q");
     terminal.wait_for("the result again", |screen| screen.contains("Press Enter to open the run."));
     std::fs::write(&file, "set = { \"producer.p1.acks\" = ").expect("the file is there");

@@ -255,12 +255,12 @@ fn a_snapshot_is_the_same_frame_twice() {
     let (one, two) = (frame(), frame());
     assert_eq!(status(&one), 0, "{}", printed(&one));
     assert_eq!(one.stdout, two.stdout);
-    assert!(printed(&one).contains("orders-0"), "{}", printed(&one));
+    assert!(printed(&one).contains("Topic orders"), "{}", printed(&one));
 }
 
 #[test]
 fn every_consumer_is_shown_or_counted() {
-    let frame = |size| printed(&tribunal(&["watch", "12-late-reader", "--at", "25s", "--snapshot", size]));
+    let frame = |size| printed(&tribunal(&["watch", "12-late-reader", "--at", "25s", "--view", "logs", "--snapshot", size]));
     let small = frame("80x24");
     for reader in ["ward reads", "screen reads", "nurse reads"] {
         assert!(small.contains(reader), "{small}");
@@ -274,7 +274,7 @@ fn the_logs_show_the_offset_of_a_violated_check() {
     let object: serde_json::Value = serde_json::from_slice(&run.stdout).expect("one JSON object");
     let mut checks = object["checks"].as_array().expect("a list").iter();
     let step = checks.find(|check| check["name"] == "log-matching").expect("every check is listed")["step"].to_string();
-    let output = tribunal(&["watch", "s16-epoch-cleaned-away", "--at", &step, "--snapshot", "80x24"]);
+    let output = tribunal(&["watch", "s16-epoch-cleaned-away", "--at", &step, "--view", "logs", "--snapshot", "80x24"]);
     let frame = printed(&output);
     assert!(frame.contains("✗1 ") && frame.contains("✗ log-matching is violated"), "{frame}");
 }
@@ -474,6 +474,12 @@ fn a_part_of_a_run_is_recorded_for_players() {
     let moving = tribunal(&["export", "06-lost-ack", "--format", "svg", "--from", "1.19s", "--to", "1.3s", "--seconds", "5"]);
     let moving = printed(&moving);
     assert!(moving.contains("b3 crashes") && moving.contains("5.000s step-end") && !moving.contains("<script"), "{moving}");
+}
+
+#[test]
+fn a_range_between_two_steps_of_the_flow_view_is_recorded_at_its_key_events() {
+    let output = tribunal(&["export", "06-lost-ack", "--from", "900", "--to", "908"]);
+    assert!(status(&output) == 0 && printed(&output).contains("--at 908"), "{}", printed(&output));
 }
 
 #[test]

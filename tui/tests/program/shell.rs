@@ -450,8 +450,9 @@ fn the_records_of_a_deleted_topic_are_not_called_lost() {
     let name = file.display().to_string();
     shell(&[], &format!("topics create t\nproduce t a\nproduce t b\ntopics delete t\nwait 1s\nsave {name}\n"));
     let watch = |step: &str| {
-        let output =
-            Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["watch", &name, "--snapshot", "160x40", "--at", step]).output();
+        let output = Command::new(env!("CARGO_BIN_EXE_tribunal"))
+            .args(["watch", &name, "--view", "logs", "--snapshot", "160x40", "--at", step])
+            .output();
         let output = output.expect("the binary was built");
         String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
     };

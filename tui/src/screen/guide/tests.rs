@@ -107,7 +107,7 @@ fn an_answer_is_typed_or_marked_and_a_question_can_be_skipped() {
     assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("not a valid answer")), "{:?}", model.notice);
     press(&mut model, &[PressedKey::Code(KeyCode::Down), PressedKey::Code(KeyCode::Down), PressedKey::Code(KeyCode::Enter)]);
     assert_eq!(reply(&model, 2), "no");
-    press(&mut model, &letters("nn"));
+    press(&mut model, &letters("nnn"));
     assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("1 of 2 answered correctly")), "{:?}", model.notice);
 
     let mut model = at_question();
