@@ -80,9 +80,10 @@ const tests = {
     await picture("list");
     await run("document.querySelector('a[href=\"#06-lost-ack\"]').click()");
     await said("The leader acknowledges a record that no follower has fetched");
-    assert.match(await rows(), /\(a=1\)/, "the first frame has a record");
+    assert.match(await rows(), /Topic orders/, "the first frame shows the Flow view");
     await key("ArrowRight");
-    await said("p1 receives the acknowledgment for offset 0");
+    await key("ArrowRight");
+    await said('p1 writes "a" to partition 0');
     await picture("desktop");
   },
 
@@ -195,7 +196,7 @@ const tests = {
   },
 
   async "a button does what its key does, and the focus stays on it"() {
-    await visit("#06-lost-ack");
+    await visit("#06-lost-ack?view=logs");
     await run("document.querySelector('#keys button[data-name=\"→ l\"]').focus()");
     await key("Enter");
     await said("p1 receives the acknowledgment for offset 0");
@@ -225,7 +226,7 @@ const tests = {
   },
 
   async "an event and a record can be tapped"() {
-    await visit("#06-lost-ack?at=1.3s");
+    await visit("#06-lost-ack?at=1.3s&view=logs");
     // The numbers of steps change with the cluster's traffic: the frame has this one.
     const [, crash] = (await rows()).match(/#(\d+) .*fault: 1\.284s crash/);
     await key("ArrowLeft");
@@ -239,7 +240,7 @@ const tests = {
       piece.dispatchEvent(new MouseEvent("click", at));
     })()`);
     await tap("fault: 1.284s crash");
-    await until(`shown.link.endsWith('at=${crash}')`);
+    await until(`shown.link.endsWith('at=${crash}&view=logs')`);
     await tap("(E=5)");
     await until("shown.link.includes('follow=orders-0')");
   },
@@ -252,7 +253,7 @@ const tests = {
         await visit("#06-lost-ack?at=1.3s");
         await until("frame.children.length === size.rows");
         assert.ok(await run("document.documentElement.scrollWidth <= innerWidth"), `${name} is too wide`);
-        assert.ok((await rows()).includes("orders-0"), `${name} shows no log`);
+        assert.ok((await rows()).includes("Topic orders"), `${name} shows no log`);
         await picture(`${name}-${scheme}`);
       }
     }
@@ -317,6 +318,28 @@ const tests = {
     await run(`goTo(2500, false); ${target("Crash b1")}.focus()`);
     await key("Enter");
     await until("location.hash.includes('crash=b1@') && $('undo').textContent === 'Undo: b1 crashed'");
+  },
+
+  async "the list shows each lesson's title and a frame of its run"() {
+    await open("about:blank");
+    await open(`${address}#stories`);
+    await until("document.querySelector('a[href=\"#picture/02-grow\"]') && $('list').innerText.includes('Keys and partitions')");
+    await until("document.querySelector('#list img[data-name=\"02-grow\"]').naturalWidth > 0");
+  },
+
+  async "a click in a lesson's animation crashes a broker, and both settings can be compared"() {
+    await watch("#picture/05-pull");
+    await run("goTo(steps[1].until - 5, false)");
+    await click("Crash b1");
+    await until("location.hash.includes('crash=b1@') && steps.some((step) => step.text.startsWith('b1 crashes'))");
+    await watch("#picture/09-slow-poll?rule=2&both");
+    await run("goTo(length(), false)");
+    assert.deepEqual(await run("futures.map(({ told }) => told.textContent.includes('repeated'))"), [true, false]);
+  },
+
+  async "a single replica does not look safer than three"() {
+    await watch("#picture?copies=1");
+    await ends("#picture?copies=1", "is lost");
   },
 
   async "both futures have one clock, on a phone too"() {
@@ -434,13 +457,13 @@ const tests = {
     await browser.call("Emulation.setEmulatedMedia", { features: [] });
   },
 
-  // It only measures. The story has three brokers and six partitions.
+  // It only measures. The first animation draws six partitions, and the second draws two topics with twelve partitions in all.
   async "the picture is measured"() {
     await watch("");
     await until("performance.getEntriesByName('moves').length");
     const first = await run("performance.getEntriesByName('moves')[0].startTime");
     const rates = [];
-    for (const link of ["#picture/15-which-broker", "#picture?both"]) {
+    for (const link of ["#picture/15-which-broker", "#picture/quorum", "#picture?both"]) {
       await watch(link);
       rates.push(await run(`new Promise((done) => {
         const from = performance.now();
@@ -448,7 +471,7 @@ const tests = {
         count(0);
       })`));
     }
-    console.log(`  the first record moves after ${Math.round(first)} ms; ${rates[0]} frames a second, with two futures ${rates[1]}`);
+    console.log(`  the first record moves after ${Math.round(first)} ms; ${rates[0]} frames a second, with two topics ${rates[1]}, with two futures ${rates[2]}`);
     assert.ok(first > 0 && rates.every((rate) => rate > 0));
   },
 
