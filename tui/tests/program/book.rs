@@ -61,7 +61,7 @@ fn the_readme_shows_the_real_output_test_and_screen() {
     assert_eq!(shows(&shown).len(), 2, "the README shows an output and a test");
     let mut wrong = Vec::new();
     compare(&readme, &filled(&shown, |name, _| code(name).unwrap_or_else(|| tidy(&text(&tribunal(name))))), &mut wrong);
-    let screen = tribunal("watch 06-lost-ack --at 2.517s --snapshot 100x24 --format svg --color always");
+    let screen = tribunal("watch 06-lost-ack --at 1211 --snapshot 100x24 --format svg --color always");
     compare(&book().join("pictures/terminal.svg"), &text(&screen), &mut wrong);
     report(&wrong);
 }
@@ -82,7 +82,8 @@ fn the_page_of_keys_is_made_from_the_program_s_table() {
 
 /// The command for the animation in chapter 6, which shows the loss of an acknowledged record in ten seconds. Unlike the other
 /// outputs, the animation needs colors.
-const PICTURE: &str = "export 06-lost-ack --format svg --color always --seconds 10 --only 1.19s,1.204s,1.284s,2.009s,2.019s,2.517s";
+const PICTURE: &str =
+    "export 06-lost-ack --view logs --format svg --color always --seconds 10 --only 1.19s,1.204s,1.284s,2.009s,2.019s,2.517s";
 
 #[test]
 fn the_moving_picture_shows_the_run() {
@@ -93,16 +94,45 @@ fn the_moving_picture_shows_the_run() {
     report(&wrong);
 }
 
-/// Each animation of moving records, with its scenario and the page that shows it.
-const SCENES: [(&str, &str, &str); 7] = [
+/// Each animation, with its scenario and the page that shows it.
+const SCENES: [(&str, &str, &str); 23] = [
     ("pictures/bobs-order.svg", "book/scenarios/bobs-order.toml", "README.md"),
     ("pictures/tour.svg", "00-tour", "book/src/00-tour.md"),
-    ("pictures/pull.svg", "05-pull", "book/src/05-pull.md"),
+    ("pictures/01-one-log.svg", "01-one-log", "book/src/01-one-log.md"),
+    ("pictures/02-grow.svg", "02-grow", "book/src/02-grow.md"),
     ("pictures/commit-crash.svg", "03-commit-crash", "book/src/03-commit-crash.md"),
+    ("pictures/04-retry.svg", "04-retry", "book/src/04-retry.md"),
+    ("pictures/pull.svg", "05-pull", "book/src/05-pull.md"),
+    ("pictures/05-two-seconds.svg", "05-two-seconds", "book/src/05-two-seconds.md"),
     ("pictures/06-lost-ack.svg", "06-lost-ack", "book/src/06-lost-ack.md"),
+    ("pictures/07-truncate-hw.svg", "07-truncate-hw", "book/src/07-truncate-hw.md"),
+    ("pictures/08-three-controllers.svg", "08-three-controllers", "book/src/08-quorum.md"),
+    ("pictures/r12a.svg", "r12a", "book/src/08-unclean-election.md"),
     ("pictures/slow-poll.svg", "09-slow-poll", "book/src/09-slow-poll.md"),
+    ("pictures/10-rebalance.svg", "10-rebalance", "book/src/10-join-storm.md"),
+    ("pictures/11-retention.svg", "11-retention", "book/src/11-clock-skew.md"),
+    ("pictures/12-price-list.svg", "12-price-list", "book/src/12-late-reader.md"),
     ("pictures/transfers.svg", "13-transfers", "book/src/13-transactions.md"),
+    ("pictures/14-lag.svg", "14-lag", "book/src/14-lag.md"),
+    ("pictures/15-which-broker.svg", "15-which-broker", "book/src/15-which-broker.md"),
+    ("pictures/16-one-bad-record.svg", "16-one-bad-record", "book/src/16-one-bad-record.md"),
+    ("pictures/rolling-restart.svg", "rolling-restart", "book/src/18-running-it.md"),
+    ("pictures/20-who-may-read.svg", "20-who-may-read", "book/src/20-who-may-read.md"),
+    ("pictures/21-three-regions.svg", "21-three-regions", "book/src/21-regions.md"),
 ];
+
+#[test]
+fn every_chapter_of_the_course_shows_its_animation_before_its_first_section() {
+    let summary = fs::read_to_string(book().join("SUMMARY.md")).expect("the summary exists");
+    let course = between(&summary, "# Course", "\n# ").concat();
+    let chapters: Vec<String> = links(&course).into_iter().filter(|page| page != "exercises.md").collect();
+    assert!(chapters.len() > 13, "{chapters:?}");
+    for page in chapters {
+        let text = fs::read_to_string(book().join(&page)).expect("the chapter exists");
+        let opening = text.split("\n## ").next().unwrap_or_default();
+        assert!(SCENES.iter().any(|(picture, ..)| opening.contains(picture)), "{page} does not open with an animation");
+    }
+}
 
 #[test]
 fn the_pictures_of_moving_records_are_those_of_their_runs() {
@@ -247,7 +277,7 @@ fn a_chapter_is_short() {
         // Generated blocks do not count. Also exclude each block's `shows` comment, its two fence lines and any introductory line.
         let prose = filled(&text, |_, _| String::new());
         let lines = prose.lines().filter(|line| *line != quotes::CUT).count() - 3 * shows(&text).len();
-        let is_for_looking_up = ["glossary.md", "scenario-format.md"].contains(&page.as_str());
+        let is_for_looking_up = ["glossary.md", "scenario-format.md", "screen.md"].contains(&page.as_str());
         assert!(is_for_looking_up || lines <= LINES_PER_CHAPTER, "{page} has {lines} lines");
     }
 }
