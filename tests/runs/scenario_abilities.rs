@@ -262,3 +262,27 @@ fn settings_that_vary_are_drawn_from_the_seed() {
     let wrong = text.replace("\"1\", 0", "\"1\", 7");
     assert!(Scenario::read(&wrong, "vary.toml").is_err(), "each value is checked");
 }
+
+/// Kafka 4.3.0 writes no record for an unchanged topic setting, so the partition keeps its eligible leader replicas.
+#[test]
+fn setting_min_isr_to_its_current_value_keeps_the_eligible_leader_replicas() {
+    let acknowledged = |value: u32| {
+        let text = format!(
+            r#"
+name = "same-min-isr"
+edition = 2
+duration = "10s"
+profile = "fast"
+randomness = "none"
+cluster = {{ brokers = 3 }}
+topics = [{{ name = "orders", assignment = [[1, 2]], config = {{ "min.insync.replicas" = 2 }} }}]
+producers = [{{ id = "shop", topic = "orders", send = [{{ at = "8s", key = "Bob", value = "a cup" }}] }}]
+faults = [{{ at = "1.5s", shutdown = "b1", restart-after = "3.5s" }}, {{ at = "2.5s", shutdown = "b2", restart-after = "3s" }}]
+admin = [{{ at = "4s", do = "set topic orders min.insync.replicas={value}" }}]
+"#
+        );
+        let scenario = Scenario::read(&text, "same-min-isr.toml").unwrap_or_else(|error| panic!("{error}"));
+        tribunal::run(&scenario, 1).events().iter().filter(|event| event.fact.name() == "SendAcknowledged").count()
+    };
+    assert_eq!([acknowledged(2), acknowledged(1)], [1, 0]);
+}

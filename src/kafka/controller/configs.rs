@@ -41,7 +41,13 @@ const DYNAMIC: [&str; 5] = [
 impl Handler<IncrementalAlterConfigsRequest> for Controller {
     fn handle(&mut self, request: IncrementalAlterConfigsRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
         let items = decide_changes(&self.basis(), &request);
-        let changed = request.changes.iter().zip(&items).filter(|(change, item)| change.key == MIN_ISR && item.result.is_ok());
+        // Kafka writes no record if a topic already has the value, so the topic keeps its eligible leader replicas.
+        let is_unchanged = |change: &ConfigChange| {
+            let current = self.image().config_of(&change.resource).find(|(key, _)| *key == change.key).map(|(_, value)| value);
+            matches!(change.resource, ConfigResource::Topic(_)) && current == change.value.as_deref()
+        };
+        let changed = request.changes.iter().zip(&items);
+        let changed = changed.filter(|(change, item)| change.key == MIN_ISR && item.result.is_ok() && !is_unchanged(change));
         let changed: Vec<ConfigResource> = changed.map(|(change, _)| change.resource.clone()).collect();
         self.write_items(items, &request, reply_to, |done| IncrementalAlterConfigsResponse(done).into(), cx);
         if !changed.is_empty() && self.basis().variants().elr.is_on() {
