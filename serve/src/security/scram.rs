@@ -110,9 +110,8 @@ impl Challenge {
         let (mechanism, signed) = (self.keys.mechanism, format!("{},{unproved}", self.so_far));
         let (proof, signature) = (BASE64.decode(proof).ok()?, sign(mechanism, &self.keys.stored, signed.as_bytes()));
         let client_key: Vec<u8> = proof.iter().zip(&signature).map(|(one, other)| one ^ other).collect();
-        // Older versions of librdkafka prepend the client nonce a second time, and Kafka accepts that.
-        let is_proved =
-            nonce.ends_with(&self.nonce) && proof.len() == signature.len() && self.keys.is_stored(&hash(mechanism, &client_key));
+        // The nonce must match exactly. Kafka therefore rejects old versions of librdkafka, which repeat the client's part.
+        let is_proved = nonce == self.nonce && proof.len() == signature.len() && self.keys.is_stored(&hash(mechanism, &client_key));
         is_proved.then(|| format!("v={}", BASE64.encode(sign(mechanism, &self.keys.server, signed.as_bytes()))))
     }
 }
@@ -132,6 +131,8 @@ mod tests {
         let last = "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
         assert_eq!(challenge.judge(last.as_bytes()).as_deref(), Some("v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="));
         assert_eq!(challenge.judge(last.replace("p=d", "p=e").as_bytes()), None);
+        let suffix = Challenge { nonce: challenge.nonce.split_at(4).1.to_owned(), ..challenge };
+        assert_eq!(suffix.judge(last.as_bytes()), None, "a valid proof with a longer nonce is rejected");
         assert_eq!(Challenge::new(&first, keys, "another").0.judge(last.as_bytes()), None, "a proof is good for one exchange");
     }
 }
