@@ -13,6 +13,7 @@ use tribunal::sim::world::World;
 use tribunal::time::Duration;
 
 use crate::definitions;
+use crate::security::{MECHANISMS_KEY, PortSecurity};
 
 const IDLE_MAX: &str = "connections.max.idle.ms";
 const PER_IP_MAX: &str = "max.connections.per.ip";
@@ -29,6 +30,8 @@ const CLUSTER_ID: &str = "TribunalServesTheseAAA";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct HostSettings {
     pub cluster_id: String,
+    /// The security protocol of the listeners, such as `SASL_SSL`.
+    pub protocol: &'static str,
     file: BTreeMap<&'static str, String>,
     /// The values of [`HOST_KEYS`], ignoring dynamic overrides.
     numbers: [u64; 4],
@@ -52,7 +55,16 @@ impl HostSettings {
             let default = || definitions::find(Owner::Broker, key)?.default;
             number(file.get(key).map(String::as_str).or_else(default).unwrap_or_default())
         });
-        Self { cluster_id: CLUSTER_ID.to_owned(), file, numbers }
+        Self { cluster_id: CLUSTER_ID.to_owned(), protocol: "PLAINTEXT", file, numbers }
+    }
+
+    /// Adds the listeners' security settings.
+    pub fn secure(&mut self, port: &PortSecurity) {
+        self.protocol = port.protocol.name();
+        if self.protocol.starts_with("SASL") {
+            let mechanisms: Vec<&str> = port.mechanisms.iter().map(|mechanism| mechanism.name()).collect();
+            self.file.insert(MECHANISMS_KEY, mechanisms.join(","));
+        }
     }
 
     /// Returns the value that the broker's configuration file sets for `key`.

@@ -3,6 +3,7 @@
 
 use tribunal::error::ErrorCode;
 use tribunal::security::{CLUSTER_NAME, Operation, ResourceKind, Rights};
+use tribunal_wire::Uuid;
 
 use crate::cluster::BrokerCluster;
 
@@ -14,6 +15,12 @@ impl BrokerCluster<'_> {
     pub fn need(&self, operation: Operation, kind: ResourceKind, name: &str) -> Result<(), ErrorCode> {
         let may = self.client.is_none_or(|client| Rights::new(client, self.config, self.image.acls()).may(operation, kind, name));
         if may { Ok(()) } else { Err(kind.refusal()) }
+    }
+
+    /// Checks a permission for a topic that a request identifies by its name or, in newer versions, by its ID.
+    pub fn need_on_topic(&self, operation: Operation, name: &str, id: Uuid) -> Result<(), ErrorCode> {
+        let name = if id == Uuid::default() { name.to_owned() } else { self.name(self.topic(name, id)?) };
+        self.need(operation, ResourceKind::Topic, &name)
     }
 
     pub fn need_on_cluster(&self, operation: Operation) -> Result<(), ErrorCode> {

@@ -9,6 +9,7 @@ use tribunal::protocol::{
     OffsetDeleteRequest as DeleteQuery, OffsetDeleteResponse as DeleteReply, OffsetFetchRequest as FetchQuery,
     OffsetFetchResponse as FetchReply, OffsetToCommit,
 };
+use tribunal::security::{Operation, ResourceKind};
 use tribunal_wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
@@ -44,7 +45,9 @@ fn topic_name(name: &str, id: Uuid, cluster: &BrokerCluster<'_>, at: Version) ->
 
 pub(super) fn offset_commit(request: OffsetCommitRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
-    let names = request.topics.iter().map(|topic| topic_name(&topic.name, topic.topic_id, &call.cluster, at));
+    // A client that may not use the group must not learn whether a topic ID exists.
+    let denied = |error| call.cluster.need(Operation::Read, ResourceKind::Group, &request.group_id).err().unwrap_or(error);
+    let names = request.topics.iter().map(|topic| topic_name(&topic.name, topic.topic_id, &call.cluster, at).map_err(denied));
     let names: Vec<Result<String, ErrorCode>> = names.collect();
     let partitions = request.topics.iter().zip(&names).flat_map(|(topic, name)| {
         let name = name.as_ref().ok();

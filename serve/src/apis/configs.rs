@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tribunal::config::Owner;
+use tribunal::config::{Owner, known};
 use tribunal::error::ErrorCode;
 use tribunal::protocol::{
     ConfigChange, ConfigResource, DescribeConfigsRequest as DescribeQuery, DescribeConfigsResponse as DescribeReply,
@@ -25,7 +25,12 @@ use crate::definitions;
 
 pub(super) const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
+const BROKER_LOGGER: i8 = 8;
+const CLIENT_METRICS: i8 = 16;
 const GROUP: i8 = 32;
+
+/// The resource types that belong to the cluster but have no configuration in the simulator.
+pub(super) const NOT_SIMULATED: [i8; 2] = [BROKER_LOGGER, CLIENT_METRICS];
 
 /// Returns the resource that a configuration belongs to, or an error if the resource type is unsupported or the name is invalid.
 pub(super) fn resource_of(kind: i8, name: &str) -> Result<ConfigResource, ErrorCode> {
@@ -104,15 +109,15 @@ pub(super) fn alter(request: IncrementalAlterConfigsRequest, call: &ClientCall<'
 
 fn incremental_changes(item: AlterConfigsResource, present: &[(ConfigResource, Vec<DescribedConfig>)]) -> ResourceChanges {
     let resource = resource_of(item.resource_type, &item.resource_name).ok();
-    let known = resource.and_then(|resource| present.iter().find(|(other, _)| *other == resource));
+    let described = resource.and_then(|resource| present.iter().find(|(other, _)| *other == resource));
     let value_of = |config: &AlterableConfig| {
         let value = config.value.clone().unwrap_or_default();
         match config.config_operation {
             SET => Some(value),
             DELETE => None,
             operation => {
-                let known = known.and_then(|(_, configs)| configs.iter().find(|known| known.key == config.name));
-                Some(changed_list(known.map_or("", |known| &known.value), operation, &value))
+                let current = described.and_then(|(_, configs)| configs.iter().find(|current| current.key == config.name));
+                Some(changed_list(current.map_or("", |current| &current.value), operation, &value))
             }
         }
     };
@@ -173,6 +178,15 @@ fn group_refusal(changes: &[(String, Option<String>)]) -> Option<(ErrorCode, Str
     refused.map(|why| (ErrorCode::InvalidConfig, why))
 }
 
+/// Rejects the key store and trust store settings unless they have a listener prefix. Source: `DynamicBrokerConfig.validateConfigs`.
+fn listener_refusal(changes: &[(String, Option<String>)]) -> Option<(ErrorCode, String)> {
+    let is_store = |key: &&str| ["ssl.keystore.", "ssl.truststore.", "ssl.key.password"].iter().any(|start| key.starts_with(start));
+    let keys: Vec<&str> =
+        changes.iter().filter(|(_, value)| value.is_some()).map(|(key, _)| key.as_str()).filter(is_store).collect();
+    let why = "These security configs can be dynamically updated only per-listener using the listener prefix";
+    (!keys.is_empty()).then(|| (ErrorCode::InvalidRequest, format!("{why}: [{}]", keys.join(", "))))
+}
+
 /// Sends the controller a separate request for each resource, so that each resource gets its own error code.
 fn carry_out(
     mut asked: Vec<ResourceChanges>,
@@ -189,12 +203,14 @@ fn carry_out(
         };
         // The controller authorizes the requests that it receives, so check permissions here only for requests that are not
         // forwarded.
-        if let Some(error) = may.err().filter(|_| validate_only || item.changes.is_empty()) {
+        if let Some(error) = may.err().filter(|_| validate_only || item.changes.is_empty() || NOT_SIMULATED.contains(&item.kind)) {
             item.refusal = Some((error, reasons::NO_RIGHT.to_owned()));
         } else if names.iter().filter(|(kind, name)| (*kind, name) == (item.kind, &item.name)).count() > 1 {
             item.refusal = Some((ErrorCode::InvalidRequest, "Each resource must appear at most once.".to_owned()));
         } else if item.refusal.is_none() && item.kind == GROUP {
             item.refusal = group_refusal(&item.changes);
+        } else if item.refusal.is_none() && item.kind == BROKER && may.is_ok() {
+            item.refusal = listener_refusal(&item.changes);
         } else if item.changes.is_empty() && item.kind == TOPIC && cluster.image.topic_by_name(&item.name).is_none() {
             // An empty list of changes is never forwarded to the controller, so this handler must report the unknown topic itself.
             item.refusal = Some((ErrorCode::UnknownTopicOrPartition, format!("The topic '{}' does not exist.", item.name)));
@@ -205,7 +221,9 @@ fn carry_out(
         let change = |(key, value): &(String, Option<String>)| ConfigChange {
             resource: resource.clone(),
             key: key.clone(),
-            value: value.clone(),
+            value: value
+                .as_deref()
+                .map(|value| if item.kind == BROKER { known::storable(Owner::Broker, key, value) } else { value }.to_owned()),
         };
         Some(AlterQuery { changes: item.changes.iter().map(change).collect() })
     });
@@ -245,7 +263,7 @@ fn result_of(item: ResourceChanges, reply: Option<Option<ErrorCode>>, cluster: &
 }
 
 /// The resource types that ListConfigResources supports: topics, brokers, broker loggers, client metrics subscriptions and groups.
-const LISTED: [i8; 5] = [TOPIC, BROKER, 8, 16, GROUP];
+const LISTED: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
 
 /// Lists the topics and brokers. Other resource types have no configuration in the simulator.
 pub(super) fn list_resources(request: ListConfigResourcesRequest, call: &ClientCall<'_>) -> CallPlan {

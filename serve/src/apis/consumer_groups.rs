@@ -10,7 +10,7 @@ use tribunal::protocol::{
     ConsumerGroupHeartbeatRequest as BeatQuery, ConsumerGroupHeartbeatResponse as BeatReply, DescribedGroup as GroupReply,
     DescribedMember, NamedPartition,
 };
-use tribunal::security::ResourceKind;
+use tribunal::security::{Operation, ResourceKind};
 use tribunal_wire::messages::consumer_group_describe::{
     Assignment as Described, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedGroup, Member,
     TopicPartitions as DescribedPartitions,
@@ -30,8 +30,9 @@ const WITH_OWN_ID: i16 = 1;
 pub(super) fn heartbeat(request: ConsumerGroupHeartbeatRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
     if request.member_id.is_empty() && at.number >= WITH_OWN_ID {
-        let error_code = ErrorCode::InvalidRequest.number();
-        let error_message = Some("MemberId can't be empty.".to_owned());
+        let denial = call.cluster.need(Operation::Read, ResourceKind::Group, &request.group_id).err();
+        let error_code = denial.unwrap_or(ErrorCode::InvalidRequest).number();
+        let error_message = denial.is_none().then(|| "MemberId can't be empty.".to_owned());
         return CallPlan::answer(&ConsumerGroupHeartbeatResponse { error_code, error_message, ..Default::default() }, at);
     }
     let owned = request.topic_partitions.map(|topics| {

@@ -13,12 +13,13 @@ use tribunal::error::ErrorCode;
 use tribunal::protocol::{
     ConfigResource, ConfigSource, DescribeConfigsRequest as DescribeQuery, DescribeConfigsResponse as DescribeReply,
 };
+use tribunal::security::Operation;
 use tribunal_wire::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult, DescribeConfigsResponse, DescribeConfigsResult,
     DescribeConfigsSynonym,
 };
 
-use super::configs::{TOPIC, resource_of};
+use super::configs::{NOT_SIMULATED, TOPIC, resource_of};
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{BrokerCluster, number_of};
 use crate::definitions::{self, Definition};
@@ -44,7 +45,9 @@ pub(super) fn describe(request: DescribeConfigsRequest, call: &ClientCall<'_>) -
     CallPlan::ask_all(queries.collect(), move |replies: Vec<DescribeReply>, cluster| {
         let mut replies = replies.into_iter();
         let results = request.resources.iter().map(|item| {
-            let configs = known(item).and_then(|resource| {
+            let denial =
+                cluster.need_on_cluster(Operation::DescribeConfigs).err().filter(|_| NOT_SIMULATED.contains(&item.resource_type));
+            let configs = known(item).map_err(|error| denial.unwrap_or(error)).and_then(|resource| {
                 // Take the effective values from `Layers`, which covers more configuration keys than the simulated broker's
                 // response.
                 replies.next().map_or(Err(ErrorCode::UnknownServerError), |reply| reply.result)?;
@@ -98,7 +101,7 @@ impl Layers<'_> {
                     read_only: definitions::is_fixed(Owner::Broker, key.name),
                     ..entry(&key, self.of_server(&broker_names(key.name)), None)
                 };
-                definitions::of(Owner::Broker).map(of_server).collect()
+                definitions::of(Owner::Broker).map(of_server).chain(self.undefined(resource, ConfigSource::DynamicBroker)).collect()
             }
             // A request for the cluster-wide defaults returns only the keys that were set at that level.
             ConfigResource::Cluster => {
@@ -106,10 +109,18 @@ impl Layers<'_> {
                     let value = self.dynamic(resource, key.name)?;
                     Some(entry(&key, vec![synonym(key.name, value, ConfigSource::DynamicDefault)], None))
                 });
-                set.collect()
+                set.chain(self.undefined(resource, ConfigSource::DynamicDefault)).collect()
             }
-            ConfigResource::Group(_) => self.0.image.config_of(resource).map(|(key, value)| of_group(key, value)).collect(),
+            ConfigResource::Group(_) => {
+                self.0.image.config_of(resource).map(|(key, value)| stored(key, value, ConfigSource::Group)).collect()
+            }
         }
+    }
+
+    /// Describes the keys that were set on a resource although Kafka does not define them, such as keys with a listener prefix.
+    fn undefined(&self, resource: &ConfigResource, source: ConfigSource) -> Vec<DescribeConfigsResourceResult> {
+        let undefined = self.0.image.config_of(resource).filter(|(key, _)| definitions::find(Owner::Broker, key).is_none());
+        undefined.map(|(key, value)| hidden_if(tribunal::config::known::is_sensitive(key), stored(key, value, source))).collect()
     }
 
     fn of_topic(&self, key: &Definition, own: Option<&str>) -> DescribeConfigsResourceResult {
@@ -162,7 +173,7 @@ impl Layers<'_> {
         match name {
             "node.id" | "broker.id" => return Some(self.0.me.0.to_string()),
             "process.roles" => return Some("broker".to_owned()),
-            "listeners" | "advertised.listeners" => return Some(format!("PLAINTEXT://{host}:{port}")),
+            "listeners" | "advertised.listeners" => return Some(format!("{}://{host}:{port}", self.0.host.protocol)),
             "controller.listener.names" => return Some("CONTROLLER".to_owned()),
             _ => {}
         }
@@ -205,13 +216,13 @@ fn synonym(name: &str, value: String, source: ConfigSource) -> DescribeConfigsSy
     DescribeConfigsSynonym { name: name.to_owned(), value: Some(value), source: source_number(source), ..Default::default() }
 }
 
-fn of_group(key: &str, value: &str) -> DescribeConfigsResourceResult {
+fn stored(key: &str, value: &str, source: ConfigSource) -> DescribeConfigsResourceResult {
     DescribeConfigsResourceResult {
         name: key.to_owned(),
         value: Some(value.to_owned()),
-        config_source: source_number(ConfigSource::Group),
+        config_source: source_number(source),
         documentation: None,
-        synonyms: vec![synonym(key, value.to_owned(), ConfigSource::Group)],
+        synonyms: vec![synonym(key, value.to_owned(), source)],
         ..Default::default()
     }
 }
@@ -220,14 +231,23 @@ fn of_group(key: &str, value: &str) -> DescribeConfigsResourceResult {
 fn entry(key: &Definition, synonyms: Vec<DescribeConfigsSynonym>, default: Option<String>) -> DescribeConfigsResourceResult {
     let first = synonyms.first();
     let value = first.and_then(|first| first.value.clone()).or(default).or_else(|| key.default.map(str::to_owned));
-    DescribeConfigsResourceResult {
+    let entry = DescribeConfigsResourceResult {
         name: key.name.to_owned(),
-        value: value.filter(|_| !key.is_sensitive()),
+        value,
         config_source: first.map_or(source_number(ConfigSource::Default), |first| first.source),
-        is_sensitive: key.is_sensitive(),
         config_type: key.kind_number(),
         documentation: None,
         synonyms,
         ..Default::default()
+    };
+    hidden_if(key.is_sensitive(), entry)
+}
+
+/// Removes the value of a sensitive key from its entry and from all of its synonyms.
+fn hidden_if(is_sensitive: bool, mut entry: DescribeConfigsResourceResult) -> DescribeConfigsResourceResult {
+    if is_sensitive {
+        (entry.value, entry.is_sensitive) = (None, true);
+        entry.synonyms.iter_mut().for_each(|synonym| synonym.value = None);
     }
+    entry
 }

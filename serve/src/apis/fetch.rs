@@ -54,8 +54,12 @@ pub(super) fn fetch(request: FetchRequest, call: &ClientCall<'_>) -> CallPlan {
     let mut partitions = Vec::with_capacity(wanted.len());
     let mut names = Vec::with_capacity(wanted.len());
     let mut answered = Vec::new();
+    // A request with a replica ID claims to come from a follower.
+    let is_follower = request.replica_id >= 0 || request.replica_state.replica_id >= 0;
+    let is_denied = is_follower && call.cluster.need_on_cluster(Operation::ClusterAction).is_err();
     for Wanted { name, from } in wanted {
-        match call.cluster.partition_to(Operation::Read, &name.topic, name.id, name.index) {
+        let partition = call.cluster.partition_to(Operation::Read, &name.topic, name.id, name.index);
+        match if is_denied { Err(ErrorCode::TopicAuthorizationFailed) } else { partition } {
             Ok(partition) => {
                 partitions.push(FetchPartition { partition, ..from });
                 names.push(name);

@@ -32,7 +32,10 @@ pub(super) fn find_coordinator(request: FindCoordinatorRequest, call: &ClientCal
         0 => CoordinatorType::Group,
         1 => CoordinatorType::Transaction,
         _ => {
-            let refused = keys.into_iter().map(|key| not_found(key, ErrorCode::InvalidRequest)).collect();
+            // Only brokers may look for a share coordinator, which the simulator does not have.
+            let denial =
+                call.cluster.need_on_cluster(tribunal::security::Operation::ClusterAction).err().filter(|_| request.key_type == 2);
+            let refused = keys.into_iter().map(|key| not_found(key, denial.unwrap_or(ErrorCode::InvalidRequest))).collect();
             return answer_coordinators(refused, at);
         }
     };

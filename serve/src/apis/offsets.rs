@@ -6,6 +6,7 @@ use tribunal::protocol::{
     EndOffset, ListOffsetsPartition, ListOffsetsRequest as ListQuery, ListOffsetsResponse as ListReply, ListedOffset,
     OffsetForLeaderEpochRequest as EpochQuery, OffsetForLeaderEpochResponse as EpochReply, OffsetForLeaderPartition, OffsetSpec,
 };
+use tribunal::security::{Operation, ResourceKind};
 use tribunal::time::Timestamp;
 use tribunal_wire::Uuid;
 use tribunal_wire::messages::list_offsets::{
@@ -55,6 +56,11 @@ pub(super) fn list_offsets(request: ListOffsetsRequest, call: &ClientCall<'_>) -
         for item in &topic.partitions {
             let partition = call.cluster.partition(&topic.name, Uuid::default(), item.partition_index);
             let spec = spec_of(item.timestamp, request.isolation_level == 1, at.number);
+            // The broker authorizes the partitions that it receives. The other results must not reveal that the topic exists.
+            let spec = match spec {
+                Ok(Some(spec)) => Ok(Some(spec)),
+                other => call.cluster.need(Operation::Describe, ResourceKind::Topic, &topic.name).and(other),
+            };
             match partition.and_then(|partition| Ok((partition, spec?))) {
                 Ok((partition, Some(spec))) => {
                     let current_leader_epoch = epoch_of(item.current_leader_epoch);

@@ -16,7 +16,7 @@ use tribunal::time::Duration;
 use tribunal_wire::Version;
 use tribunal_wire::messages::produce::{
     BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, ProduceRequest, ProduceResponse,
-    TopicProduceResponse,
+    TopicProduceData, TopicProduceResponse,
 };
 
 use super::metadata::is_internal;
@@ -30,12 +30,23 @@ const WITH_ZSTD: i16 = 7;
 
 pub(super) fn produce(request: ProduceRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
+    // A client without permission must not learn from a validation error that a topic exists.
+    let may_write = |topic: &TopicProduceData| call.cluster.need_on_topic(Operation::Write, &topic.name, topic.topic_id);
     let acks = match request.acks {
         0 => Acks::None,
         1 => Acks::Leader,
         -1 => Acks::All,
-        _ => return refuse(&request, ErrorCode::InvalidRequiredAcks, at),
+        _ => return refuse(&request, at, |topic| may_write(topic).err().unwrap_or(ErrorCode::InvalidRequiredAcks)),
     };
+    let is_transactional = has_transactional_batch(&request);
+    // Without a transactional ID, no coordinator would ever end the transaction, and it would block the last stable offset forever.
+    if is_transactional && request.transactional_id.is_none() {
+        return if acks == Acks::None {
+            CallPlan::Close
+        } else {
+            refuse(&request, at, |_| ErrorCode::TransactionalIdAuthorizationFailed)
+        };
+    }
     let mut partitions = Vec::new();
     // For each partition in the request, `refused` holds the error if the partition is rejected before it reaches the broker.
     let mut refused = Vec::new();
@@ -52,7 +63,9 @@ pub(super) fn produce(request: ProduceRequest, call: &ClientCall<'_>) -> CallPla
             };
             let partition = partition
                 .and_then(|partition| if is_closed(&partition) { Err(ErrorCode::InvalidTopicException) } else { Ok(partition) });
-            match partition.and_then(|partition| Ok((partition, one_batch(item.records.as_ref(), at)?))) {
+            match partition.and_then(|partition| {
+                Ok((partition, one_batch(item.records.as_ref(), at).map_err(|error| may_write(topic).err().unwrap_or(error))?))
+            }) {
                 Ok((partition, batch)) => {
                     partitions.push(ProducePartition { partition, batch });
                     refused.push(None);
@@ -62,7 +75,8 @@ pub(super) fn produce(request: ProduceRequest, call: &ClientCall<'_>) -> CallPla
         }
     }
     let is_refused = refused.iter().any(Option::is_some);
-    let transactional_id = request.transactional_id.clone().map(Arc::new);
+    // Kafka ignores the transactional ID of a request without transactional batches.
+    let transactional_id = request.transactional_id.clone().filter(|_| is_transactional).map(Arc::new);
     let query = Query {
         transactional_id,
         adds_own_partitions: at.number < ADDED_BY_LEADER,
@@ -78,6 +92,11 @@ pub(super) fn produce(request: ProduceRequest, call: &ClientCall<'_>) -> CallPla
         return answer(&request, refused, &mut Vec::new().into_iter(), &call.cluster, at);
     }
     CallPlan::ask(query, move |reply: Reply, cluster| answer(&request, refused, &mut reply.partitions.into_iter(), cluster, at))
+}
+
+fn has_transactional_batch(request: &ProduceRequest) -> bool {
+    let mut batches = request.topic_data.iter().flat_map(|topic| &topic.partition_data).filter_map(|item| item.records.as_ref());
+    batches.any(|batch| BatchHeader::parse(batch).is_ok_and(|header| header.attributes.is_transactional()))
 }
 
 /// Checks that a partition's records form exactly one batch in a format that the request version allows. A batch in an older format
@@ -217,11 +236,11 @@ fn endpoint(leader: Leader, cluster: &BrokerCluster<'_>) -> NodeEndpoint {
     NodeEndpoint { node_id: leader.leader.on_wire(), host, port, rack: cluster.rack(leader.leader), ..Default::default() }
 }
 
-fn refuse(request: &ProduceRequest, error: ErrorCode, at: Version) -> CallPlan {
+fn refuse(request: &ProduceRequest, at: Version, error: impl Fn(&TopicProduceData) -> ErrorCode) -> CallPlan {
     let responses = request.topic_data.iter().map(|topic| TopicProduceResponse {
         name: topic.name.clone(),
         topic_id: topic.topic_id,
-        partition_responses: topic.partition_data.iter().map(|item| of_partition(item.index, Err(error))).collect(),
+        partition_responses: topic.partition_data.iter().map(|item| of_partition(item.index, Err(error(topic)))).collect(),
         ..Default::default()
     });
     CallPlan::answer(&ProduceResponse { responses: responses.collect(), ..Default::default() }, at)

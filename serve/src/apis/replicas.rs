@@ -41,7 +41,12 @@ pub(super) fn elect_leaders(request: ElectLeadersRequest, call: &ClientCall<'_>)
         all.collect::<Vec<_>>()
     });
     let kind = if request.election_type == 1 { ElectionType::Unclean } else { ElectionType::Preferred };
-    CallPlan::ask(ElectQuery { kind, partitions, timeout: FORWARDING_TIMEOUT }, move |reply: ElectReply, cluster| {
+    let requested = partitions.clone().unwrap_or_default();
+    CallPlan::ask(ElectQuery { kind, partitions, timeout: FORWARDING_TIMEOUT }, move |mut reply: ElectReply, cluster| {
+        // If the whole request fails, Kafka repeats the error for each partition.
+        if reply.0.error.is_some() && reply.0.items.is_empty() {
+            reply.0.items = requested.iter().map(|partition| (partition.to_string(), reply.0.error)).collect();
+        }
         let results = reply.0.items.iter().filter_map(|(item, error)| {
             let partition = partition_of(item)?;
             let result = PartitionResult {
@@ -73,7 +78,7 @@ pub(super) fn alter_reassignments(request: AlterPartitionReassignmentsRequest, c
     CallPlan::ask(AlterQuery { partitions, timeout: FORWARDING_TIMEOUT }, move |reply: AlterReply, _| {
         let mut items = reply.0.items.iter();
         let responses = names.into_iter().map(|partition| {
-            let error = items.next().and_then(|(_, error)| *error);
+            let error = items.next().map_or(reply.0.error, |(_, error)| *error);
             let response = ReassignablePartitionResponse {
                 partition_index: partition.partition.on_wire(),
                 error_code: number_of(error),
@@ -130,6 +135,12 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 
 pub(super) fn describe_quorum(request: DescribeQuorumRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
+    if let Err(error) = call.cluster.need_on_cluster(Operation::Describe) {
+        return CallPlan::answer(
+            &DescribeQuorumResponse { error_code: error.number(), error_message: None, ..Default::default() },
+            at,
+        );
+    }
     let is_quorum =
         |topic: &TopicData| topic.topic_name == METADATA_TOPIC && topic.partitions.iter().all(|item| item.partition_index == 0);
     if !request.topics.iter().all(is_quorum) {

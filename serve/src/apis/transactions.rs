@@ -9,7 +9,7 @@ use tribunal::protocol::{
     AddPartitionsToTxnResponse as PartitionsReply, EndTxnRequest as EndQuery, EndTxnResponse as EndReply, Request,
     TransactionalProducer, TxnOffsetCommitRequest as CommitQuery, TxnOffsetCommitResponse as CommitReply,
 };
-use tribunal::security::Operation;
+use tribunal::security::{Operation, ResourceKind};
 use tribunal_wire::messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 use tribunal_wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnResult,
@@ -42,6 +42,10 @@ fn producer(id: &str, producer_id: i64, epoch: i16) -> TransactionalProducer {
 pub(super) fn add_partitions(request: AddPartitionsToTxnRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
     let transactions = if at.number >= SEVERAL_TRANSACTIONS {
+        // Only brokers send these versions (KIP-890).
+        if let Err(error) = call.cluster.need_on_cluster(Operation::ClusterAction) {
+            return CallPlan::answer(&AddPartitionsToTxnResponse { error_code: error.number(), ..Default::default() }, at);
+        }
         request.transactions
     } else {
         vec![AddPartitionsToTxnTransaction {
@@ -71,9 +75,12 @@ pub(super) fn add_partitions(request: AddPartitionsToTxnRequest, call: &ClientCa
         let mut replies = replies.into_iter();
         let results = transactions.iter().zip(are_asked).map(|(transaction, is_asked)| {
             let reply = if is_asked { replies.next() } else { None };
+            // The transactional ID is authorized before the topics.
+            let may_write = || cluster.need(Operation::Write, ResourceKind::TransactionalId, &transaction.transactional_id);
+            let denial = if is_asked || at.number >= SEVERAL_TRANSACTIONS { None } else { may_write().err() };
             AddPartitionsToTxnResult {
                 transactional_id: transaction.transactional_id.clone(),
-                topic_results: partition_results(&transaction.topics, reply.as_ref(), cluster),
+                topic_results: partition_results(&transaction.topics, (reply.as_ref(), denial), cluster),
                 ..Default::default()
             }
         });
@@ -98,14 +105,15 @@ fn partitions<'r>(
     all.map(|(topic, index)| (topic, index, cluster.partition_to(Operation::Write, topic, Uuid::default(), index)))
 }
 
-/// Builds the per-partition results. If `reply` is `None`, no partition was added.
+/// Builds the per-partition results. If `reply` is `None`, no partition was added. `denial` is the error for all
+/// partitions if the client may not use the transactional ID.
 fn partition_results(
     topics: &[AddPartitionsToTxnTopic],
-    reply: Option<&PartitionsReply>,
+    (reply, denial): (Option<&PartitionsReply>, Option<ErrorCode>),
     cluster: &BrokerCluster<'_>,
 ) -> Vec<AddPartitionsToTxnTopicResult> {
     let results = partitions(topics, cluster).map(|(topic, partition_index, partition)| {
-        let partition_error_code = match (partition, reply) {
+        let partition_error_code = match (denial.map_or(partition, Err), reply) {
             (Err(error), _) => error.number(),
             (Ok(_), None) => ErrorCode::OperationNotAttempted.number(),
             (Ok(partition), Some(reply)) => {

@@ -152,6 +152,7 @@ impl Host {
 
     /// Enables TLS, SASL or both on the ports.
     pub(crate) fn protect(&mut self, security: PortSecurity) {
+        self.settings.secure(&security);
         self.security = security;
     }
 

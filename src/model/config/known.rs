@@ -16,7 +16,7 @@
 
 use std::sync::LazyLock;
 
-use super::Owner;
+use super::{Lookup, Owner};
 
 const TABLE: &str = include_str!("kafka-4.3.0.tsv");
 
@@ -56,6 +56,28 @@ impl Row {
 /// Returns all configuration keys of the component `owner`, including keys that the simulator does not model.
 pub fn rows(owner: Owner) -> impl Iterator<Item = Row> {
     rows_of(owner.word())
+}
+
+/// The text that is stored in place of a sensitive value. Kafka prints the same text in its logs.
+pub const HIDDEN: &str = "[hidden]";
+
+/// Returns whether the value of a broker configuration key must not be disclosed. This applies to passwords, also with a listener
+/// prefix, and to unknown keys, because a plugin may use such a key for a password. Source: `KafkaConfig.maybeSensitive`.
+#[must_use]
+pub fn is_sensitive(key: &str) -> bool {
+    let is_for_listener =
+        |row: &Row| key.starts_with("listener.name.") && key.strip_suffix(row.name).is_some_and(|it| it.ends_with('.'));
+    match rows(Owner::Broker).filter(|row| row.name == key || is_for_listener(row)).max_by_key(|row| row.name.len()) {
+        Some(row) => row.kind == "password",
+        None => matches!(Owner::Broker.lookup(key), Lookup::Unknown(_)),
+    }
+}
+
+/// Returns the value to store for a configuration key. No sensitive key affects the simulation, so its value is replaced before it
+/// can reach a trace or a session.
+#[must_use]
+pub fn storable<'v>(owner: Owner, key: &str, value: &'v str) -> &'v str {
+    if owner == Owner::Broker && is_sensitive(key) { HIDDEN } else { value }
 }
 
 fn rows_of(owner: &'static str) -> impl Iterator<Item = Row> {

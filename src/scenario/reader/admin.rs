@@ -357,6 +357,8 @@ impl<'a> CommandReader<'_, 'a> {
                 return Err(self.item.bad(format!("expected KEY=VALUE, but found `{word}`")));
             };
             self.check_key(owner, key)?;
+            let is_server = matches!(resource, ConfigResource::Broker(_) | ConfigResource::Cluster);
+            let value = if is_server { crate::config::known::storable(owner, key, value) } else { value };
             changes.push(ConfigChange { resource: resource.clone(), key: key.to_owned(), value: Some(value.to_owned()) });
         }
         self.alter("set", changes)

@@ -200,7 +200,10 @@ fn alter(live: &mut Live, resource: &ConfigOwner, set: &[(String, String)], dele
     // sends two requests.
     check_deleted(resource, deleted)?;
     if !set.is_empty() {
-        let pairs: String = set.iter().map(|(key, value)| format!(" {key}={value}")).collect();
+        let pairs: String = set
+            .iter()
+            .map(|(key, value)| format!(" {key}={}", tribunal::config::known::storable(resource.owner(), key, value)))
+            .collect();
         admin::request(live, &format!("set {resource}{pairs}"), &resource.subject(), ErrorCode::InvalidConfig)
             .map_err(|error| explained(error, resource, set))?;
     }

@@ -14,6 +14,7 @@ mod open;
 mod regions;
 mod results_files;
 mod run_report;
+mod secured;
 mod serve;
 mod shell;
 mod shell_answers;

@@ -18,7 +18,7 @@ use tribunal_wire::messages::produce::{PartitionProduceData, ProduceRequest, Pro
 use tribunal_wire::{Reader, Uuid, Version, Wire};
 
 /// A running `tribunal serve` process, which is killed on drop.
-struct Served {
+pub(super) struct Served {
     child: Child,
     output: BufReader<ChildStdout>,
     addresses: Vec<String>,
@@ -29,7 +29,7 @@ impl Served {
         Self::start_with(&[])
     }
 
-    fn start_with(arguments: &[&str]) -> Self {
+    pub(super) fn start_with(arguments: &[&str]) -> Self {
         let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
             .args(["serve", "--port", "0"])
             .args(arguments)
@@ -45,12 +45,18 @@ impl Served {
     }
 
     /// Runs a shell command and returns the first line of its output.
-    fn command(&mut self, line: &str) -> String {
+    pub(super) fn command(&mut self, line: &str) -> String {
         writeln!(self.child.stdin.as_mut().expect("its input is a pipe"), "{line}").expect("it reads");
         next_line(&mut self.output)
     }
 
-    fn connect(&self, broker: usize) -> Client {
+    /// Quits the shell and waits until the session is saved.
+    pub(super) fn stop(&mut self) {
+        self.command("quit");
+        assert!(self.child.wait().expect("it ends").success());
+    }
+
+    pub(super) fn connect(&self, broker: usize) -> Client {
         Client::connect(&self.addresses[broker])
     }
 }
@@ -422,7 +428,7 @@ fn keys_of_a_scenario_without_an_effect_are_named() {
 }
 
 /// Authenticates with SASL/PLAIN and returns the error code.
-fn log_in(client: &mut Client, user: &str, password: &str) -> i16 {
+pub(super) fn log_in(client: &mut Client, user: &str, password: &str) -> i16 {
     use tribunal_wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
     use tribunal_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
     let greeting = SaslHandshakeRequest { mechanism: "PLAIN".to_owned(), ..Default::default() };
@@ -444,8 +450,7 @@ fn only_a_user_with_its_password_is_served_and_the_session_has_no_password() {
     let mut client = served.connect(0);
     assert_eq!(log_in(&mut client, "shop", &password), 0);
     client.leader("orders");
-    served.command("quit");
-    assert!(served.child.wait().expect("it ends").success());
+    served.stop();
     let saved = std::fs::read(&session).expect("it has saved the session");
     assert!(!saved.windows(password.len()).any(|bytes| bytes == password.as_bytes()));
     let replayed = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["replay", &session]).output().expect("it runs");

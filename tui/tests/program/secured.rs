@@ -1,0 +1,163 @@
+//! Tests what a secured cluster discloses to a client without permission. The expected responses are those of Apache Kafka 4.3.0.
+
+#![allow(clippy::indexing_slicing, reason = "a test may panic")]
+
+use tempfile::TempDir;
+use tribunal::event::ProducerFacts;
+use tribunal::ids::{ProducerEpoch, ProducerId, Sequence};
+use tribunal::record::{BatchBuilder, stamp_producer};
+use tribunal_wire::messages::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
+use tribunal_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResponse};
+use tribunal_wire::messages::describe_quorum::{DescribeQuorumRequest, DescribeQuorumResponse};
+use tribunal_wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
+use tribunal_wire::messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+};
+use tribunal_wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic};
+use tribunal_wire::messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
+
+use crate::serve::{Client, Served, log_in};
+
+const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
+const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;
+const INVALID_REQUEST: i16 = 42;
+const TRANSACTIONAL_ID_AUTHORIZATION_FAILED: i16 = 53;
+const INVALID_RECORD: i16 = 87;
+
+const SCENARIO: &str = r#"
+name = "secured"
+duration = "1min"
+cluster = { brokers = 1 }
+topics = [{ name = "orders" }, { name = "salaries" }]
+users = [
+    { name = "shop", acls = ["read,write topic orders"] },
+    { name = "ops", acls = ["alter-configs cluster"] },
+]
+"#;
+
+struct Secured {
+    served: Served,
+    folder: TempDir,
+}
+
+impl Secured {
+    fn start() -> Self {
+        let folder = tempfile::tempdir().expect("there is room");
+        let [scenario, files, session] = ["s.toml", "files", "session"].map(|name| folder.path().join(name).display().to_string());
+        std::fs::write(&scenario, SCENARIO).expect("the directory is writable");
+        Self { served: Served::start_with(&[&scenario, "--passwords", &files, "--session", &session]), folder }
+    }
+
+    fn client(&self, user: &str) -> Client {
+        let password = std::fs::read_to_string(self.folder.path().join(format!("files/{user}.password"))).expect("the file exists");
+        let mut client = self.served.connect(0);
+        assert_eq!(log_in(&mut client, user, &password), 0);
+        client
+    }
+}
+
+fn batch() -> bytes::Bytes {
+    let now = tribunal_serve::now();
+    let mut builder = BatchBuilder::new(now);
+    builder.append(now, None, Some(b"value"), &[]);
+    builder.build()
+}
+
+fn produce(client: &mut Client, topic: &str, records: bytes::Bytes, request: ProduceRequest) -> i16 {
+    let partition_data = vec![PartitionProduceData { records: Some(records), ..Default::default() }];
+    let topic_data = vec![TopicProduceData { name: topic.to_owned(), partition_data, ..Default::default() }];
+    let response: ProduceResponse =
+        client.ask(0, 9, 9, &ProduceRequest { topic_data, timeout_ms: 10_000, ..request }).expect("it responds");
+    response.responses[0].partition_responses[0].error_code
+}
+
+fn with_acks(acks: i16) -> ProduceRequest {
+    ProduceRequest { acks, ..Default::default() }
+}
+
+#[test]
+fn an_invalid_request_does_not_reveal_whether_a_topic_exists() {
+    let cluster = Secured::start();
+    let mut shop = cluster.client("shop");
+    for topic in ["salaries", "absent"] {
+        assert_eq!(produce(&mut shop, topic, bytes::Bytes::new(), with_acks(-1)), TOPIC_AUTHORIZATION_FAILED, "{topic}");
+        assert_eq!(produce(&mut shop, topic, batch(), with_acks(5)), TOPIC_AUTHORIZATION_FAILED, "{topic}");
+        for timestamp in [-5, -9] {
+            let partitions = vec![ListOffsetsPartition { timestamp, ..Default::default() }];
+            let topics = vec![ListOffsetsTopic { name: topic.to_owned(), partitions, ..Default::default() }];
+            let listed: ListOffsetsResponse =
+                shop.ask(2, 9, 6, &ListOffsetsRequest { topics, ..Default::default() }).expect("it responds");
+            assert_eq!(listed.topics[0].partitions[0].error_code, TOPIC_AUTHORIZATION_FAILED, "{topic} at {timestamp}");
+        }
+    }
+    assert_eq!(produce(&mut shop, "orders", bytes::Bytes::new(), with_acks(-1)), INVALID_RECORD);
+}
+
+#[test]
+fn only_a_transactional_batch_needs_a_transactional_id() {
+    let cluster = Secured::start();
+    let mut shop = cluster.client("shop");
+    shop.leader("orders");
+    let producer = ProducerFacts { id: ProducerId(77), epoch: ProducerEpoch(0), base_sequence: Sequence(0) };
+    let transactional = stamp_producer(&batch(), producer, true);
+    assert_eq!(produce(&mut shop, "orders", transactional, with_acks(-1)), TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+    let foreign = ProduceRequest { transactional_id: Some("secret".to_owned()), ..with_acks(-1) };
+    assert_eq!(produce(&mut shop, "orders", batch(), foreign), 0);
+    // A sequence number of -1 means that the batch has none.
+    let unnumbered = stamp_producer(&batch(), ProducerFacts { base_sequence: Sequence(u32::MAX), ..producer }, false);
+    assert_eq!(produce(&mut shop, "orders", unnumbered, with_acks(-1)), INVALID_RECORD);
+}
+
+#[test]
+fn a_client_cannot_send_the_requests_of_a_broker() {
+    let cluster = Secured::start();
+    let mut shop = cluster.client("shop");
+    shop.leader("orders");
+    let mut fetch = |replica_id| {
+        let partitions = vec![FetchPartition { partition_max_bytes: 99, ..Default::default() }];
+        let topics = vec![FetchTopic { topic: "orders".to_owned(), partitions, ..Default::default() }];
+        let fetched: FetchResponse =
+            shop.ask(1, 12, 12, &FetchRequest { replica_id, topics, ..Default::default() }).expect("it responds");
+        fetched.responses[0].partitions[0].error_code
+    };
+    assert_eq!([fetch(-1), fetch(2)], [0, TOPIC_AUTHORIZATION_FAILED]);
+    let added: AddPartitionsToTxnResponse = shop.ask(24, 4, 3, &AddPartitionsToTxnRequest::default()).expect("it responds");
+    assert_eq!(added.error_code, CLUSTER_AUTHORIZATION_FAILED);
+    let quorum: DescribeQuorumResponse = shop.ask(55, 2, 0, &DescribeQuorumRequest::default()).expect("it responds");
+    assert_eq!((quorum.error_code, quorum.topics.len()), (CLUSTER_AUTHORIZATION_FAILED, 0));
+}
+
+#[test]
+fn the_value_of_a_password_setting_appears_nowhere() {
+    const SECRET: &str = "MARKER-4711";
+    const KEYS: [&str; 3] = ["sasl.jaas.config", "listener.name.internal.ssl.key.password", "my.plugin.password"];
+    let mut cluster = Secured::start();
+    let mut ops = cluster.client("ops");
+    let mut set = |name: &str| {
+        let configs = vec![AlterableConfig { name: name.to_owned(), value: Some(SECRET.to_owned()), ..Default::default() }];
+        let resources =
+            vec![AlterConfigsResource { resource_type: 4, resource_name: "1".to_owned(), configs, ..Default::default() }];
+        let request = IncrementalAlterConfigsRequest { resources, ..Default::default() };
+        ops.ask::<IncrementalAlterConfigsResponse>(44, 1, 1, &request).expect("it responds").responses[0].error_code
+    };
+    assert_eq!(KEYS.map(&mut set), [0; 3]);
+    assert_eq!(set("ssl.keystore.password"), INVALID_REQUEST, "this key needs a listener prefix");
+    let typed = format!("kafka-configs.sh --alter --broker 1 --add-config ssl.key.password={SECRET}");
+    assert_eq!(cluster.served.command(&typed), "note: ssl.key.password has no effect in the simulator");
+
+    let resource =
+        DescribeConfigsResource { resource_type: 4, resource_name: "1".to_owned(), configuration_keys: None, ..Default::default() };
+    let request = DescribeConfigsRequest { resources: vec![resource], include_synonyms: true, ..Default::default() };
+    let described: DescribeConfigsResponse = ops.ask(32, 4, 4, &request).expect("it responds");
+    for key in KEYS {
+        let config = described.results[0].configs.iter().find(|config| config.name == key).expect("the key is listed");
+        let synonyms: Vec<_> = config.synonyms.iter().map(|synonym| synonym.value.as_deref()).collect();
+        assert_eq!((config.is_sensitive, config.value.as_deref(), synonyms), (true, None, vec![None]), "{key}");
+    }
+    assert!(!format!("{described:?}").contains(SECRET));
+
+    cluster.served.stop();
+    let session = std::fs::read(cluster.folder.path().join("session")).expect("the session was saved");
+    let contains = |text: &str| session.windows(text.len()).any(|bytes| bytes == text.as_bytes());
+    assert!(contains("my.plugin.password") && contains(" ssl.key.password=") && !contains(SECRET));
+}
