@@ -98,8 +98,8 @@ mod tests {
     fn every_scenario_of_the_book_is_found_by_its_path() {
         for entry in std::fs::read_dir("book/scenarios").expect("a folder of ours") {
             let path = entry.expect("a file").path().display().to_string();
-            // Files ending in `.edn` are histories, not scenarios.
-            assert!(embedded(&path).is_some() || path.ends_with(".edn"), "{path} is not built in");
+            // The directory also holds a history (`.edn`) and an input for an admin tool (`.json`).
+            assert!(embedded(&path).is_some() || path.ends_with(".edn") || path.ends_with(".json"), "{path} is not built in");
         }
     }
 }
