@@ -112,6 +112,10 @@ fn one_batch(records: Option<&Bytes>, at: Version) -> Result<Bytes, ErrorCode> {
     if at.number < WITH_ZSTD && header.attributes.compression() == Compression::Zstd {
         return Err(ErrorCode::UnsupportedCompressionType);
     }
+    // The leader cannot detect a duplicate or a gap without a sequence number. Only a coordinator's own batches have none.
+    if header.producer_id.is_some() && header.base_sequence.is_none() {
+        return Err(ErrorCode::InvalidRecord);
+    }
     let has_more = usize::try_from(header.size).is_ok_and(|size| size < records.len());
     if has_more { Err(ErrorCode::InvalidRecord) } else { Ok(records.clone()) }
 }

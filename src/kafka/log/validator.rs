@@ -59,10 +59,6 @@ pub(super) fn validate(batch: &Bytes, config: &TopicConfig, origin: Origin, now:
     if origin == Origin::Client && header.attributes.is_control() {
         return Err(ErrorCode::InvalidRecord);
     }
-    // The leader cannot detect a duplicate or a gap without a sequence number.
-    if origin == Origin::Client && header.producer_id.is_some() && header.base_sequence.is_none() {
-        return Err(ErrorCode::InvalidRecord);
-    }
     let max_timestamp = check_records(&header, batch, config, origin, now)?;
     Ok(match config.message_timestamp_type {
         // Every record gets the leader's current time, so that time is also the maximum timestamp.
