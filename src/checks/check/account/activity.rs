@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
-    ApiKey, ClientFact, ControllerFact, Event, Fact, FaultFact, FaultIndex, GroupFact, NetworkFact, WorldFact, is_internal,
+    ApiKey, ClientFact, ControllerFact, Event, Fact, FaultFact, FaultIndex, GroupFact, NetworkFact, WorldFact,
 };
 use tribunal_model::ids::{BrokerSet, ProcessId, Step};
 use tribunal_model::time::{Duration, Instant};
@@ -104,7 +104,8 @@ impl Activity {
             Fact::Controller(ControllerFact::PartitionChanged { now, .. }) => {
                 self.replica_hosts = self.replica_hosts.union(now.replica_set());
             }
-            Fact::Controller(ControllerFact::TopicCreated { topic }) if !is_internal(&topic.name) => {
+            // Internal topics count too, because sarama requests the metadata of `__consumer_offsets` before that topic exists.
+            Fact::Controller(ControllerFact::TopicCreated { .. }) => {
                 (self.has_unknown_topic, self.topics_changed) = (false, self.topics_changed.max(event.at));
             }
             Fact::Controller(ControllerFact::TopicDeleted { .. }) => self.topics_changed = Instant(u64::MAX),
