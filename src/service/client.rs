@@ -1,106 +1,46 @@
 //! A low-level call-and-reply interface to a service's Kafka clients. The `tribunal-rdkafka` crate implements the `rdkafka` API on
 //! top of this module.
 //!
+//! A service can wait for the reply to each [`KafkaClient::call`]. Alternatively, it can [`KafkaClient::post`] calls and collect their
+//! replies from the client's *mailbox*, which also receives the client's notices.
+//!
 //! Each client belongs to one incarnation of its service. Calls made after that incarnation has crashed are ignored, so destructors
 //! can safely call the client.
 
-use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::future::Future;
-use std::panic::resume_unwind;
 use std::pin::Pin;
-use std::rc::Rc;
-use std::task::{Context, Poll, Waker};
-use std::thread::{self, ThreadId};
+use std::sync::{Arc, Weak};
+use std::task::{Context, Poll};
 
-use super::host::Host;
+use super::calls::Awaited;
+use super::shared::{Here, Shared};
 use crate::config::{ConsumerConfig, ProducerConfig};
 use crate::context::{ClientCall, ClientReply, ServiceCall};
 use crate::ids::Incarnation;
-use crate::time::{Duration, Timestamp};
+use crate::node::Node;
+use crate::time::{Duration, Instant, Timestamp};
 
-thread_local! {
-    /// The service that is currently running on this thread.
-    static HERE: RefCell<Option<Here>> = const { RefCell::new(None) };
-}
-
-/// Identifies the running incarnation of a service and the `Host` that runs it.
-#[derive(Clone)]
-pub(super) struct Here {
-    host: Rc<Host>,
-    pub(super) service: usize,
-    pub(super) incarnation: Incarnation,
-}
-
-/// A guard that marks this thread as running a service until the guard is dropped.
-pub(super) struct Entered;
-
-impl Drop for Entered {
-    fn drop(&mut self) {
-        HERE.with_borrow_mut(|here| *here = None);
-    }
-}
-
-impl Here {
-    pub(super) fn enter(host: &Rc<Host>, service: usize, incarnation: Incarnation) -> Entered {
-        HERE.with_borrow_mut(|here| *here = Some(Self { host: Rc::clone(host), service, incarnation }));
-        Entered
-    }
-
-    fn get() -> Option<Self> {
-        // A thread-local destructor may call this function after `HERE` has been destroyed.
-        HERE.try_with(|here| here.borrow().clone()).ok().flatten()
-    }
-}
-
-/// Logs a line for the service that is running on this thread, if any.
-pub(super) fn log(line: String) {
-    if let Some(here) = Here::get() {
-        here.host.try_with_world(|world, process| world.log(process, line), here.service);
-    }
-}
-
-/// A service's pending Kafka client calls. A call remains pending until the service retrieves its reply.
-#[derive(Debug, Default)]
-pub(super) struct Calls {
-    last: u32,
-    clients: u8,
-    waiting: BTreeMap<u32, WaitingCall>,
-}
-
-#[derive(Debug, Default)]
-struct WaitingCall {
-    reply: Option<ClientReply>,
-    waker: Option<Waker>,
-}
-
-impl Calls {
-    pub(super) fn clear(&mut self) {
-        *self = Self::default();
-    }
-
-    /// Stores a reply and returns the waker of the task that is waiting for it.
-    pub(super) fn put(&mut self, number: u32, reply: ClientReply) -> Option<Waker> {
-        let call = self.waiting.get_mut(&number)?;
-        call.reply = Some(reply);
-        call.waker.take()
-    }
-
-    pub(super) fn take(&mut self, number: u32) -> Option<ClientReply> {
-        let reply = self.waiting.get_mut(&number)?.reply.take()?;
-        self.waiting.remove(&number);
-        Some(reply)
-    }
-}
+/// The panic message for a call from a thread that the simulator cannot suspend and resume.
+const WRONG_THREAD: &str = "a simulated service must use its Kafka clients in its own async tasks or `spawn_blocking` closures, not \
+                            in `thread::spawn` or in another service";
 
 /// A handle to one of a service's Kafka clients. Clones refer to the same client.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct KafkaClient {
+    run: Weak<Shared>,
     service: usize,
     incarnation: Incarnation,
     number: u8,
-    thread: ThreadId,
 }
+
+impl PartialEq for KafkaClient {
+    fn eq(&self, other: &Self) -> bool {
+        self.run.ptr_eq(&other.run)
+            && (self.service, self.incarnation, self.number) == (other.service, other.incarnation, other.number)
+    }
+}
+
+impl Eq for KafkaClient {}
 
 impl KafkaClient {
     /// Creates a producer. Returns `None` if called outside a service.
@@ -123,40 +63,64 @@ impl KafkaClient {
 
     fn open(call: ClientCall) -> Option<Self> {
         let here = Here::get()?;
-        let number = here.host.calls(here.service).map(|mut calls| {
-            let number = calls.clients;
-            calls.clients = number.checked_add(1).expect("a service can create at most 255 Kafka clients per incarnation");
-            number
-        })?;
-        let client = Self { service: here.service, incarnation: here.incarnation, number, thread: thread::current().id() };
+        let number = here.running.calls().add_client();
+        let client = Self::with_number(number)?;
         client.tell(call);
         Some(client)
     }
 
-    /// Returns the incarnation that owns this client, if that incarnation is running on this thread.
+    /// Returns the current service's client with the given [`KafkaClient::number`]. Returns `None` if called outside a service.
+    #[must_use]
+    pub fn with_number(number: u8) -> Option<Self> {
+        let running = Here::get()?.running;
+        Some(Self { run: Arc::downgrade(&running.shared), service: running.service, incarnation: running.incarnation, number })
+    }
+
+    /// Returns the client's index among the clients of its service incarnation.
+    #[must_use]
+    pub fn number(&self) -> u8 {
+        self.number
+    }
+
+    /// Returns whether the incarnation that owns this client is still running.
+    #[must_use]
+    pub fn is_alive(&self) -> bool {
+        self.run
+            .upgrade()
+            .is_some_and(|run| run.services.get(self.service).is_some_and(|service| service.is_alive(self.incarnation)))
+    }
+
+    /// Returns the context of this thread, if it belongs to the incarnation that owns this client.
+    fn own_thread(&self) -> Option<Here> {
+        Here::get().filter(|Here { running, .. }| {
+            Arc::as_ptr(&running.shared) == self.run.as_ptr()
+                && (running.service, running.incarnation) == (self.service, self.incarnation)
+        })
+    }
+
+    /// Returns the context of this thread, or `None` if the incarnation that owns this client has ended. A call from any other
+    /// thread fails the run, even if the service ignores that thread's panic.
     fn here(&self) -> Option<Here> {
-        Here::get().filter(|here| here.service == self.service && here.incarnation == self.incarnation)
+        let here = self.own_thread();
+        if here.is_none() && self.is_alive() {
+            let run = self.run.upgrade()?;
+            run.services.get(self.service)?.note_panic(WRONG_THREAD);
+            assert!(std::thread::panicking(), "{WRONG_THREAD}");
+        }
+        here.filter(|here| here.running.is_alive())
     }
 
     /// Sends a call to the client. The call is sent immediately, even if the reply is never awaited.
     ///
     /// # Panics
     ///
-    /// Panics if called outside the service's thread, because the simulator cannot suspend and resume other threads.
+    /// This method and all others that reach the client panic if they are called outside the service's tasks and `spawn_blocking`
+    /// closures, because the simulator cannot suspend and resume other threads.
     pub fn call(&self, call: ClientCall) -> Reply {
-        assert!(
-            thread::current().id() == self.thread,
-            "a simulated service must use its Kafka clients in async tasks, not in `thread::spawn` or `spawn_blocking`"
-        );
-        let number = self.here().and_then(|here| {
-            let number = here.host.calls(here.service).map(|mut calls| {
-                calls.last += 1;
-                let number = calls.last;
-                calls.waiting.insert(number, WaitingCall::default());
-                number
-            })?;
+        let number = self.here().map(|here| {
+            let number = here.running.calls().add_call();
             self.send(&here, number, call);
-            Some(number)
+            number
         });
         Reply { client: self.clone(), number }
     }
@@ -168,17 +132,75 @@ impl KafkaClient {
         }
     }
 
+    /// Sends a call whose reply goes to the client's mailbox. Returns the number that identifies the reply.
+    pub fn post(&self, call: ClientCall) -> u32 {
+        let Some(here) = self.here() else { return 0 };
+        let number = here.running.calls().add_posted_call(matches!(call, ClientCall::Send { .. }));
+        self.send(&here, number, call);
+        number
+    }
+
     fn send(&self, here: &Here, number: u32, call: ClientCall) {
         let call = ServiceCall { client: self.number, number, call };
-        here.host.with_world(|world, process| world.call(process, call), here.service);
+        here.running.with_world(|world, process| world.call(process, call));
+    }
+
+    /// Removes and returns the oldest entry in the mailbox, with the number of its call.
+    #[must_use]
+    pub fn take_mail(&self) -> Option<(u32, ClientReply)> {
+        self.here()?.running.calls().take_mail(self.number)
+    }
+
+    /// Sets a function that is called after the mailbox has received entries. The function takes the place of a client's background
+    /// thread, so it also runs while the service is blocked in [`KafkaClient::wait_for_mail`] or [`sleep`](super::sleep).
+    pub fn set_listener(&self, listener: impl Fn() + Send + Sync + 'static) {
+        if let Some(here) = self.here() {
+            here.running.calls().set_listener(self.number, Arc::new(listener));
+        }
+    }
+
+    /// Blocks until the mailbox receives another entry or `timeout` expires. A timeout of zero still takes a little simulated time,
+    /// so that a loop of such calls makes progress.
+    ///
+    /// If the process crashes or the run ends during the wait, the calling task is terminated.
+    pub fn wait_for_mail(&self, timeout: Option<Duration>) {
+        let Some(here) = self.here().or_else(|| self.own_thread()) else { return };
+        let mut calls = here.running.calls();
+        let (awaited, timeout) = (calls.next_mail(self.number), timeout.map(|timeout| calls.at_least_busy_wait(timeout)));
+        drop(calls);
+        here.block(awaited, timeout);
     }
 }
 
 /// Returns the current service's wall-clock time in milliseconds, or `None` if called outside a service.
 #[must_use]
 pub fn wall_clock() -> Option<Timestamp> {
-    let here = Here::get()?;
-    here.host.with_world(|world, process| world.clocks(process).1, here.service)
+    Some(Here::get()?.running.with_world(|world, process| world.clocks(process).1))
+}
+
+/// Returns the current service's monotonic time, or `None` if called outside a service.
+#[must_use]
+pub fn monotonic_clock() -> Option<Instant> {
+    Some(Here::get()?.running.with_world(|world, process| world.clocks(process).0))
+}
+
+/// Returns the addresses of all brokers in the current service's cluster, or `None` if called outside a service.
+#[must_use]
+pub fn bootstrap_servers() -> Option<String> {
+    Some(Here::get()?.running.shared.bootstrap_servers.clone())
+}
+
+/// Calls `inspect` with a running broker, for the parts of a request that the simulated protocol does not carry, such as
+/// `validateOnly`. Returns `None` if no broker is running or if called outside a service.
+pub fn with_broker<T>(inspect: impl FnOnce(&Node) -> Option<T>) -> Option<T> {
+    Here::get()?.running.with_world(|world, _| inspect(world.running_nodes().find(|node| node.broker().is_some())?))
+}
+
+/// Adds a warning about the current service to the run's verdict. The service's name is placed before `predicate`.
+pub fn warn(predicate: &str) {
+    if let Some(Here { running, .. }) = Here::get() {
+        running.shared.warn(format!("`{}` {predicate}", running.service().name));
+    }
 }
 
 /// A future that resolves to the reply to a Kafka client call. The future never completes if the service has restarted since the
@@ -193,29 +215,23 @@ pub struct Reply {
 impl Reply {
     /// Takes the reply if it has arrived.
     pub fn try_take(&mut self) -> Option<ClientReply> {
-        let here = self.client.here()?;
-        let reply = here.host.calls(here.service)?.take(self.number?);
+        let reply = self.client.here()?.running.calls().take(self.number?);
         if reply.is_some() {
             self.number = None;
         }
         reply
     }
 
-    /// Blocks the service until the reply arrives or `timeout` expires. The service's other tasks do not run during the wait.
+    /// Blocks until the reply arrives or `timeout` expires. In an async task, the call also blocks the service's other tasks.
     ///
     /// If the process crashes or the run ends during the wait, the calling task is terminated.
     pub fn wait(&mut self, timeout: Option<Duration>) -> Option<ClientReply> {
-        let (Some(here), Some(number)) = (self.client.here(), self.number) else { return None };
-        match here.host.block(&here, number, timeout) {
-            Ok(reply) => {
-                if reply.is_some() {
-                    self.number = None;
-                }
-                reply
-            }
-            // The service did not panic, so unwind without printing a panic message.
-            Err(gone) => resume_unwind(Box::new(gone)),
+        let here = self.client.here().or_else(|| self.client.own_thread())?;
+        // A call that has no number was made after a crash, or its reply has already been taken.
+        if self.number.is_some() || !here.running.is_alive() {
+            here.block(Awaited::Reply(self.number.unwrap_or(0)), timeout);
         }
+        self.try_take()
     }
 }
 
@@ -226,11 +242,8 @@ impl Future for Reply {
         if let Some(reply) = self.try_take() {
             return Poll::Ready(reply);
         }
-        if let (Some(here), Some(number)) = (self.client.here(), self.number)
-            && let Some(mut calls) = here.host.calls(here.service)
-            && let Some(call) = calls.waiting.get_mut(&number)
-        {
-            call.waker = Some(task.waker().clone());
+        if let (Some(here), Some(number)) = (self.client.here(), self.number) {
+            here.running.calls().set_waker(number, task.waker());
         }
         Poll::Pending
     }
@@ -238,10 +251,8 @@ impl Future for Reply {
 
 impl Drop for Reply {
     fn drop(&mut self) {
-        if let (Some(number), Some(here)) = (self.number, self.client.here())
-            && let Some(mut calls) = here.host.calls(here.service)
-        {
-            calls.waiting.remove(&number);
+        if let (Some(number), Some(here)) = (self.number, self.client.own_thread().filter(|here| here.running.is_alive())) {
+            here.running.calls().forget(number);
         }
     }
 }

@@ -1,93 +1,199 @@
 //! Runs a service's `spawn_blocking` closures deterministically.
 //!
-//! The closures run in order on a single thread, and only while the runtime is waiting for them. As a result, all closures finish
-//! before simulated time advances, and they always wake their tasks in the same order.
+//! The closures run one at a time and in order, while the simulation's thread waits for them. A closure runs until it returns or
+//! *parks*, which means that it waits in simulated time, for example for a commit. The service's async tasks and the other closures
+//! continue while a closure is parked.
 //!
-//! Invariant: while async tasks are running, the blocking thread waits at a *gate*. A gate is a numbered closure that acts as a
-//! barrier: it blocks the thread until the runtime opens the gate.
+//! Tokio hands a closure to any idle blocking thread, so the host keeps every idle thread busy with a *gate*. A gate is a closure
+//! that blocks its thread until the host opens it. To run the queued closures, the host queues a new gate behind them and opens the
+//! gate of one thread.
+//!
+//! Invariant: while async tasks are running, every blocking thread is at a gate or parked.
 
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::any::Any;
+use std::cell::RefCell;
+use std::sync::mpsc::{Receiver, Sender, channel};
 
-use tokio::runtime::Runtime;
+use tokio::runtime::Handle;
 
-#[derive(Debug, Default)]
-struct Gates {
-    state: Mutex<GateState>,
-    changed: Condvar,
+use super::calls::Awaited;
+use super::clock::SystemClock;
+use super::logs;
+use super::shared::{Gone, Here, Running, Waiter};
+use crate::time::Instant;
+
+/// The number of blocking threads, which limits how many closures can be parked at once. Further closures stay in tokio's queue.
+pub(super) const THREADS: usize = 8;
+
+thread_local! {
+    /// The guards that make a blocking thread part of its service. The guards are created when the thread first leaves a gate.
+    static GUARDS: RefCell<Option<Box<dyn Any>>> = const { RefCell::new(None) };
 }
 
-#[derive(Debug, Default)]
-struct GateState {
-    /// The sequence number of the latest barrier that the blocking thread has reached.
-    reached: u64,
-    /// The sequence number of the most recently opened barrier. All barriers with lower numbers are also open.
-    open: u64,
+/// A message with which a blocking thread returns control to the host.
+enum Yielded {
+    AtGate(Sender<GateOrder>),
+    Parked(Parked),
+    /// The thread has dropped its guards and is still at its gate.
+    Detached,
 }
 
-impl Gates {
-    fn state(&self) -> MutexGuard<'_, GateState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+enum GateOrder {
+    Open,
+    Detach,
+}
+
+struct Parked {
+    awaited: Awaited,
+    deadline: Option<Instant>,
+    /// Sending a message resumes the closure. Dropping the sender terminates it.
+    resume: Sender<()>,
+}
+
+/// Lets a blocking thread wait in simulated time.
+#[derive(Clone)]
+pub(super) struct Parker(Sender<Yielded>);
+
+impl Parker {
+    /// Yields to the host until `awaited` occurs or the service's monotonic clock reaches `deadline`.
+    pub(super) fn park(&self, awaited: Awaited, deadline: Option<Instant>) -> Result<(), Gone> {
+        let (resume, resumed) = channel();
+        self.0.send(Yielded::Parked(Parked { awaited, deadline, resume })).map_err(|_| Gone)?;
+        resumed.recv().map_err(|_| Gone)
     }
 
-    fn stand_at(&self, gate: u64) {
-        let mut state = self.state();
-        state.reached = gate;
-        self.changed.notify_all();
-        let shut = |state: &mut GateState| state.open < gate;
-        drop(self.changed.wait_while(state, shut).unwrap_or_else(PoisonError::into_inner));
-    }
-
-    fn open(&self, gate: u64) {
-        self.state().open = gate;
-        self.changed.notify_all();
-    }
-
-    fn wait_for(&self, gate: u64) {
-        let behind = |state: &mut GateState| state.reached < gate;
-        drop(self.changed.wait_while(self.state(), behind).unwrap_or_else(PoisonError::into_inner));
+    /// Blocks the thread until the host opens its gate or the incarnation ends.
+    fn stand_at_gate(self, running: Running, clock: &SystemClock) {
+        let (gate, orders) = channel();
+        // Sending fails only if the incarnation has ended, in which case no order arrives either.
+        self.0.send(Yielded::AtGate(gate)).ok();
+        while let Ok(order) = orders.recv() {
+            if matches!(order, GateOrder::Detach) {
+                GUARDS.take();
+                self.0.send(Yielded::Detached).ok();
+                continue;
+            }
+            if GUARDS.with_borrow(Option::is_none) {
+                let here = Here::replace(Some(Here { running, waiter: Waiter::Closure(self) }));
+                GUARDS.set(Some(Box::new((here, clock.attach(), logs::capture_thread()))));
+            }
+            return;
+        }
     }
 }
 
-/// Controls the blocking thread of one service incarnation.
-#[derive(Debug, Default)]
+/// Controls the blocking threads of one service incarnation.
 pub(super) struct Closures {
-    gates: Arc<Gates>,
-    /// The sequence number of the barrier at which the blocking thread is waiting.
-    gate: u64,
+    runtime: Handle,
+    running: Running,
+    clock: SystemClock,
+    parker: Parker,
+    yielded: Receiver<Yielded>,
+    /// The gates at which threads are waiting. The last gate is opened first, so that the same thread runs most closures.
+    gates: Vec<Sender<GateOrder>>,
+    /// The number of gates that have never been opened. These gates are at the start of `gates`.
+    unused: usize,
+    /// Whether tokio's queue contains a gate.
+    is_gate_queued: bool,
+    /// The parked closures, in the order in which they parked.
+    parked: Vec<Parked>,
 }
 
 impl Closures {
-    /// Queues the first gate (a closure that acts as a barrier) on tokio's blocking thread. The runtime must have exactly one
-    /// blocking thread.
-    pub(super) fn begin(runtime: &Runtime) -> Self {
-        let mut closures = Self::default();
-        closures.add_gate(runtime);
+    /// Starts the blocking threads of a runtime that is limited to [`THREADS`] of them.
+    pub(super) fn begin(runtime: &Handle, running: &Running, clock: &SystemClock) -> Self {
+        let (yields, yielded) = channel();
+        let mut closures = Self {
+            runtime: runtime.clone(),
+            running: running.clone(),
+            clock: clock.clone(),
+            parker: Parker(yields),
+            yielded,
+            gates: Vec::new(),
+            unused: 0,
+            is_gate_queued: false,
+            parked: Vec::new(),
+        };
+        // Without tokio's unstable metrics, the host cannot see queued closures. The operating system's scheduler then decides when
+        // they run (see `trial::missing_flags`), and they cannot use Kafka clients.
+        if cfg!(tokio_unstable) {
+            (0..THREADS).for_each(|_| closures.queue_gate());
+            (0..THREADS).for_each(|_| closures.wait_for_thread());
+            closures.unused = THREADS;
+        }
         closures
     }
 
-    fn add_gate(&mut self, runtime: &Runtime) {
-        self.gate += 1;
-        let (gates, gate) = (Arc::clone(&self.gates), self.gate);
-        runtime.spawn_blocking(move || gates.stand_at(gate));
+    fn queue_gate(&mut self) {
+        let (parker, running, clock) = (self.parker.clone(), self.running.clone(), self.clock.clone());
+        self.is_gate_queued = true;
+        self.runtime.spawn_blocking(move || parker.stand_at_gate(running, &clock));
     }
 
-    /// Returns the number of queued closures.
-    #[cfg(tokio_unstable)]
-    pub(super) fn waiting(runtime: &Runtime) -> usize {
-        runtime.metrics().blocking_queue_depth()
+    fn wait_for_thread(&mut self) {
+        match self.yielded.recv().expect("this struct holds a sender") {
+            Yielded::AtGate(gate) => {
+                self.gates.push(gate);
+                self.is_gate_queued = false;
+            }
+            Yielded::Parked(parked) => self.parked.push(parked),
+            Yielded::Detached => {}
+        }
     }
 
-    /// Runs all queued closures and waits for them to finish.
-    pub(super) fn run(&mut self, runtime: &Runtime) {
-        let former = self.gate;
-        self.add_gate(runtime);
-        self.gates.open(former);
-        self.gates.wait_for(self.gate);
+    /// Calls `release` to let one thread run, and waits until that thread has reached a gate or parked.
+    fn hand_over(&mut self, release: impl FnOnce()) {
+        if !self.is_gate_queued {
+            self.queue_gate();
+        }
+        release();
+        self.wait_for_thread();
     }
-}
 
-impl Drop for Closures {
-    fn drop(&mut self) {
-        self.gates.open(u64::MAX);
+    /// Returns the number of the service's closures in tokio's queue.
+    fn queued(&self) -> usize {
+        #[cfg(tokio_unstable)]
+        return self.runtime.metrics().blocking_queue_depth() - usize::from(self.is_gate_queued);
+        #[cfg(not(tokio_unstable))]
+        0
+    }
+
+    fn take_ready(&mut self) -> Option<Parked> {
+        if self.parked.is_empty() {
+            return None;
+        }
+        let now = self.running.with_world(|world, process| world.clocks(process).0);
+        let is_ready = |parked: &Parked| self.running.has_occurred(parked.awaited) || parked.deadline.is_some_and(|at| at <= now);
+        let index = self.parked.iter().position(is_ready)?;
+        Some(self.parked.remove(index))
+    }
+
+    /// Resumes one parked closure whose wait is over, or else starts the queued closures. Returns whether any closure ran. `before`
+    /// is called first, with the number of closures that may run.
+    pub(super) fn run(&mut self, before: impl Fn(usize)) -> bool {
+        let queued = self.queued();
+        if let Some(parked) = self.take_ready() {
+            before(queued + 1);
+            self.hand_over(|| parked.resume.send(()).unwrap_or_default());
+        } else if let Some(gate) = self.gates.pop_if(|_| queued > 0) {
+            before(queued);
+            self.unused = self.unused.min(self.gates.len());
+            self.hand_over(|| gate.send(GateOrder::Open).unwrap_or_default());
+        } else {
+            return false;
+        }
+        true
+    }
+
+    /// Unwinds the parked closures and detaches the threads from the service, one thread at a time.
+    pub(super) fn terminate(&mut self) {
+        while let Some(parked) = self.parked.pop() {
+            self.hand_over(|| drop(parked));
+        }
+        for gate in self.gates.iter().skip(self.unused) {
+            if gate.send(GateOrder::Detach).is_ok() {
+                self.yielded.recv().ok();
+            }
+        }
     }
 }

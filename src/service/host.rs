@@ -9,13 +9,16 @@
 
 use std::rc::Rc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
-use super::client::{Calls, Here};
-use super::life::{Life, move_clock};
+use super::calls::{Awaited, SHUTDOWN};
+use super::clock::SystemClock;
+use super::dependency::Instances;
+use super::life::{Life, Tasks, move_clock};
 use super::program::ProgramEnd;
+use super::shared::{Gone, Here, Running, Shared, SharedService, Waiter, locked};
 use super::{Env, Service, logs, panics};
-use crate::context::ClientReply;
+use crate::context::{ClientCall, ClientNotice, ClientReply, Disconnection, DisconnectionCause, ServiceCall, ServiceReply};
 use crate::ids::{Incarnation, ProcessId};
 use crate::scenario::Scenario;
 use crate::sim::host::{HostKind, Observer, RunOptions, RunSummary, summary};
@@ -47,25 +50,39 @@ pub(super) struct ServiceRun {
     pub(super) ended: Vec<Ended>,
     /// The name of the service that never yielded, if the run was abandoned for that reason.
     pub(super) stuck: Option<String>,
+    pub(super) warnings: Vec<String>,
+}
+
+/// The user's code for one run.
+#[derive(Clone, Debug)]
+pub(super) struct Programs {
+    pub(super) services: Vec<Service>,
+    pub(super) dependencies: Instances,
+    /// The time that a service has to return after a shutdown request.
+    pub(super) grace_period: Duration,
 }
 
 /// The state of one service during a run.
 struct Slot {
     service: Service,
     process: ProcessId,
+    clock: SystemClock,
     life: Mutex<Option<Life>>,
-    pub(super) calls: Mutex<Calls>,
 }
 
-/// The shared state of a run with services. Kafka clients access this state through a thread-local variable in the `client` module.
+/// The part of a run with services that only the simulation's thread uses.
 pub(super) struct Host {
-    world: Mutex<World>,
+    shared: Arc<Shared>,
     slots: Vec<Slot>,
+    dependencies: Instances,
+    grace_period: Duration,
+    /// The tasks of incarnations that have ended. The tasks are dropped once the simulator is unlocked, because their destructors
+    /// can call it.
+    dead: Mutex<Vec<Tasks>>,
     events: Mutex<EventSender>,
     ended: Mutex<Vec<Ended>>,
     /// Progress information for the watchdog, which runs on the calling thread.
-    running: Arc<Mutex<Running>>,
-    bootstrap_servers: String,
+    progress: Arc<Mutex<Progress>>,
     /// The topics that must exist before services start. The list is cleared when the services start.
     awaited: Mutex<Vec<String>>,
     end: Instant,
@@ -74,7 +91,7 @@ pub(super) struct Host {
 
 /// Tracks which service is currently running.
 #[derive(Debug, Default)]
-struct Running {
+struct Progress {
     name: Option<String>,
     /// A counter that increases whenever service code starts or stops running.
     number: u64,
@@ -110,23 +127,18 @@ impl EventSender {
     }
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // A panicking service may poison a lock. The guarded data is still consistent, because service code never runs while these
-    // locks are held.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Runs a scenario with its services.
-pub(super) fn run(scenario: &Scenario, options: &RunOptions, services: &[Service], observe: Observer<'_>) -> ServiceRun {
+pub(super) fn run(scenario: &Scenario, options: &RunOptions, programs: Programs, observe: Observer<'_>) -> ServiceRun {
     panics::install_hook();
     let (channel, batches) = sync_channel(BATCHES);
-    let running = Arc::<Mutex<Running>>::default();
-    let (scenario, options, services, watched) = (scenario.clone(), options.clone(), services.to_vec(), Arc::clone(&running));
+    let running = Arc::<Mutex<Progress>>::default();
+    let (scenario, options, watched) = (scenario.clone(), options.clone(), Arc::clone(&running));
     let (result, results) = sync_channel(1);
     // Do not use a scoped thread, because joining it would block forever if a service got stuck.
     #[allow(clippy::disallowed_methods, reason = "this host runs each simulation on a dedicated thread")]
     let thread = std::thread::spawn(move || {
-        let ran = in_simulated_time(options.seed, move || Host::run(&scenario, &options, services, channel, watched));
+        let clock = SystemClock::new(options.seed);
+        let ran = clock.enter(|| logs::captured(|| Host::run(&scenario, &options, programs, &clock, channel, watched)));
         result.send(ran).ok();
     });
     if let Some(name) = watch(&batches, &running, observe) {
@@ -139,7 +151,7 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, services: &[Service
             unmet_pins: Vec::new(),
             failed_assertion: None,
         };
-        return ServiceRun { summary, ended: Vec::new(), stuck: Some(name) };
+        return ServiceRun { summary, ended: Vec::new(), stuck: Some(name), warnings: Vec::new() };
     }
     match results.recv() {
         Ok(ran) => ran,
@@ -151,7 +163,7 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, services: &[Service
 }
 
 /// Passes events to `observe` until the run ends. If a service gets stuck, returns that service's name.
-fn watch(batches: &Receiver<Vec<LocatedEvent>>, running: &Mutex<Running>, observe: Observer<'_>) -> Option<String> {
+fn watch(batches: &Receiver<Vec<LocatedEvent>>, running: &Mutex<Progress>, observe: Observer<'_>) -> Option<String> {
     let (mut number, mut looks) = (0, 0);
     loop {
         match batches.recv_timeout(LOOK_EVERY) {
@@ -172,66 +184,51 @@ fn watch(batches: &Receiver<Vec<LocatedEvent>>, running: &Mutex<Running>, observ
     }
 }
 
-#[cfg(all(madsim, feature = "madsim"))]
-fn in_simulated_time<T>(seed: u64, run: impl FnOnce() -> T) -> T {
-    let mut runtime = madsim::runtime::Runtime::with_seed_and_config(seed, madsim::Config::default());
-    // `spawn_blocking` needs a real operating system thread.
-    runtime.set_allow_system_thread(true);
-    runtime.block_on(async { run() })
-}
-
-#[cfg(not(all(madsim, feature = "madsim")))]
-fn in_simulated_time<T>(_: u64, run: impl FnOnce() -> T) -> T {
-    run()
-}
-
-/// Advances the system clock to `wall`. The clock never moves backward.
-#[cfg(all(madsim, feature = "madsim"))]
-#[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "services read this clock")]
-fn set_system_clock(wall: crate::time::Timestamp) {
-    let wall = std::time::Duration::from_millis(u64::try_from(wall.0).unwrap_or(0));
-    let shown = std::time::SystemTime::now().duration_since(std::time::SystemTime::UNIX_EPOCH).unwrap_or_default();
-    if let Some(behind) = wall.checked_sub(shown).filter(|behind| !behind.is_zero()) {
-        madsim::time::advance(behind);
-    }
-}
-
-#[cfg(not(all(madsim, feature = "madsim")))]
-fn set_system_clock(_: crate::time::Timestamp) {}
-
 impl Host {
     fn run(
         scenario: &Scenario,
         options: &RunOptions,
-        services: Vec<Service>,
+        Programs { services, dependencies, grace_period }: Programs,
+        clock: &SystemClock,
         channel: SyncSender<Vec<LocatedEvent>>,
-        running: Arc<Mutex<Running>>,
+        progress: Arc<Mutex<Progress>>,
     ) -> ServiceRun {
         let process_of = |name: &str| scenario.services.iter().find(|service| service.setup.name == name);
-        let slots = services.into_iter().filter_map(|service| {
+        let slots = (0..).zip(services).filter_map(|(index, service): (u64, _)| {
             let process = process_of(&service.name)?.setup.process;
-            Some(Slot { service, process, life: Mutex::new(None), calls: Mutex::default() })
+            // The first service uses the clock that this thread has already entered, which saves entering it every millisecond.
+            let clock = if index == 0 { clock.clone() } else { SystemClock::new(options.seed ^ index << 48) };
+            Some(Slot { service, process, clock, life: Mutex::new(None) })
+        });
+        let slots: Vec<Slot> = slots.collect();
+        let shared = Arc::new(Shared {
+            world: Mutex::new(World::new(scenario, options.seed, &options.pins, true)),
+            services: slots.iter().map(|slot| SharedService::new(&slot.service.name, slot.process)).collect(),
+            bootstrap_servers: (1..=scenario.cluster.brokers).map(|id| format!("b{id}:9092")).collect::<Vec<_>>().join(","),
+            warnings: Mutex::default(),
         });
         let host = Rc::new(Self {
-            slots: slots.collect(),
-            world: Mutex::new(World::new(scenario, options.seed, &options.pins, true)),
+            shared,
+            slots,
+            dependencies,
+            grace_period,
+            dead: Mutex::default(),
             events: Mutex::new(EventSender { batch: Vec::with_capacity(BATCH + 64), channel }),
             ended: Mutex::default(),
-            running,
-            bootstrap_servers: (1..=scenario.cluster.brokers).map(|id| format!("b{id}:9092")).collect::<Vec<_>>().join(","),
+            progress,
             awaited: Mutex::new(scenario.topics.iter().map(|topic| topic.name.clone()).collect()),
             end: Instant::ZERO.plus(scenario.duration),
             seed: options.seed,
         });
-        logs::captured(|| host.run_to_end());
-        let mut world = locked(&host.world);
+        host.run_to_end();
+        let mut world = locked(&host.shared.world);
         // This call emits the final event, which marks the end of the run.
         assert!(world.begin().is_none(), "the simulation must have no work left at the end of the run");
         locked(&host.events).take(&mut world, true);
         let summary = summary(&world, HostKind::Inline);
         drop(world);
-        let ended = std::mem::take(&mut *locked(&host.ended));
-        ServiceRun { summary, ended, stuck: None }
+        let (ended, warnings) = (std::mem::take(&mut *locked(&host.ended)), std::mem::take(&mut *locked(&host.shared.warnings)));
+        ServiceRun { summary, ended, stuck: None, warnings }
     }
 
     fn run_to_end(self: &Rc<Self>) {
@@ -241,15 +238,25 @@ impl Host {
                 Stop::News | Stop::Reached => (0..self.slots.len()).for_each(|index| self.run_service(index)),
             }
         }
-        for slot in &self.slots {
-            let life = locked(&slot.life).take();
-            life.into_iter().for_each(Life::end);
+        for (slot, service) in self.slots.iter().zip(&self.shared.services) {
+            service.set_incarnation(None);
+            locked(&self.dead).extend(locked(&slot.life).take().and_then(|life| life.tasks));
+        }
+        self.drop_dead_tasks();
+    }
+
+    fn drop_dead_tasks(&self) {
+        let dead = std::mem::take(&mut *locked(&self.dead));
+        if !dead.is_empty() {
+            // This thread may be in a blocking call of another service, to which the destructors must not be attributed.
+            let _outside = Here::replace(None);
+            dead.into_iter().for_each(Tasks::end);
         }
     }
 
     /// Returns the earliest time at which any service's timer can fire.
     fn next_tick(&self) -> Instant {
-        let world = locked(&self.world);
+        let world = locked(&self.shared.world);
         let tick = |slot: &Slot| {
             let life = locked(&slot.life);
             // A paused process needs no timer, because resuming the process wakes its service.
@@ -260,9 +267,11 @@ impl Host {
 
     /// Steps the simulator until a service has work to do or the time reaches `limit`.
     fn advance(&self, limit: Instant) -> Stop {
-        let mut world = locked(&self.world);
+        let mut world = locked(&self.shared.world);
         let mut events = locked(&self.events);
-        loop {
+        let kills = self.slots.iter().filter_map(|slot| locked(&slot.life).as_ref()?.killed_at);
+        let limit = kills.fold(limit, Instant::min).max(world.now());
+        let stop = loop {
             let turn = world.begin_by(limit);
             let is_turn = turn.is_some();
             if let Some(mut turn) = turn {
@@ -271,81 +280,124 @@ impl Host {
             }
             events.take(&mut world, false);
             if self.deliver(&mut world) {
-                return Stop::News;
+                break Stop::News;
             }
             if !is_turn {
-                return if world.is_over() || world.now() >= self.end { Stop::Over } else { Stop::Reached };
+                break if world.is_over() || world.now() >= self.end { Stop::Over } else { Stop::Reached };
             }
-        }
+        };
+        drop((world, events));
+        self.drop_dead_tasks();
+        stop
     }
 
     /// Delivers replies, and starts or stops service incarnations to match their simulated processes. Returns whether any service
     /// was affected.
     fn deliver(&self, world: &mut World) -> bool {
-        let mut has_news = false;
         let mut awaited = locked(&self.awaited);
         if !awaited.is_empty() && world.now() < BEGIN_BY && !world.has_topics(awaited.iter()) {
             return false;
         }
         awaited.clear();
         drop(awaited);
-        for slot in &self.slots {
-            let incarnation = world.life(slot.process);
+        let mut has_news = false;
+        for (process, reply) in world.take_replies() {
+            has_news |= self.deliver_reply(process, reply, world);
+        }
+        for (index, (slot, service)) in self.slots.iter().zip(&self.shared.services).enumerate() {
             let mut life = locked(&slot.life);
+            if life.as_ref().and_then(|life| life.killed_at).is_some_and(|at| at <= world.now())
+                && world.life(slot.process).is_some()
+            {
+                let (name, grace_period) = (&slot.service.name, self.grace_period);
+                self.shared
+                    .warn(format!("`{name}` was killed, because it did not return within {grace_period} of a shutdown signal"));
+                world.kill_service(slot.process);
+            }
+            let incarnation = world.life(slot.process);
             if life.as_ref().map(|life| life.incarnation) != incarnation {
                 has_news = true;
                 // Once a service function has finished, it is not called again until its process restarts.
-                locked(&slot.calls).clear();
-                let former = life.take();
-                *life = incarnation.map(|incarnation| self.begin(slot, incarnation, world));
-                drop(life);
-                former.into_iter().for_each(Life::end);
+                locked(&self.dead).extend(life.take().and_then(|life| life.tasks));
+                *life = incarnation.map(|incarnation| self.begin(slot, index, incarnation, world));
+                service
+                    .set_incarnation(life.as_ref().and_then(|life| Some((life.incarnation, life.tasks.as_ref()?.panics.clone()))));
             }
-        }
-        for (process, reply) in world.take_replies() {
-            let Some(slot) = self.slots.iter().find(|slot| slot.process == process) else { continue };
-            has_news = true;
-            locked(&slot.life).iter_mut().for_each(|life| life.has_news = true);
-            let waker = locked(&slot.calls).put(reply.number, reply.reply);
-            waker.into_iter().for_each(std::task::Waker::wake);
         }
         has_news
     }
 
-    fn begin(&self, slot: &Slot, incarnation: Incarnation, world: &World) -> Life {
-        let env = Env { name: slot.service.name.clone(), life: incarnation.0, bootstrap_servers: self.bootstrap_servers.clone() };
-        let (mono, wall) = world.clocks(slot.process);
-        set_system_clock(wall);
-        Life::begin(&slot.service, env, incarnation, mono, self.seed)
+    /// Passes a reply to its service, and returns whether the service has to run.
+    fn deliver_reply(&self, process: ProcessId, reply: ServiceReply, world: &mut World) -> bool {
+        let Some((slot, service)) = self.slots.iter().zip(&self.shared.services).find(|(slot, _)| slot.process == process) else {
+            return false;
+        };
+        let mut life = locked(&slot.life);
+        let Some(life) = life.as_mut() else { return false };
+        if reply.number == SHUTDOWN {
+            if !life.signal.request() {
+                let name = &slot.service.name;
+                self.shared.warn(format!("`{name}` does not handle `Env::shutdown_signal`, so a shutdown killed it immediately"));
+                world.kill_service(process);
+            }
+            life.killed_at.get_or_insert(world.now().plus(self.grace_period));
+        } else if is_false_refusal(&reply.reply, world) || !service.put(reply) {
+            return false;
+        }
+        life.has_news = true;
+        true
+    }
+
+    fn begin(&self, slot: &Slot, index: usize, incarnation: Incarnation, world: &mut World) -> Life {
+        let env = Env {
+            name: slot.service.name.clone(),
+            life: incarnation.0,
+            bootstrap_servers: self.shared.bootstrap_servers.clone(),
+            signal: Arc::default(),
+            dependencies: self.dependencies.clone(),
+        };
+        world.call(slot.process, ServiceCall { client: 0, number: SHUTDOWN, call: ClientCall::AwaitShutdown });
+        let running = Running { shared: Arc::clone(&self.shared), service: index, incarnation };
+        Life::begin(&slot.service, env, running, &slot.clock, world.clocks(slot.process).0, self.seed)
     }
 
     /// Runs a service if it has work to do.
     fn run_service(self: &Rc<Self>, index: usize) {
         let Some(slot) = self.slots.get(index) else { return };
         let (mono, wall, is_paused) = {
-            let world = locked(&self.world);
+            let world = locked(&self.shared.world);
             let (mono, wall) = world.clocks(slot.process);
             (mono, wall, world.is_paused(slot.process))
         };
         let mut life = locked(&slot.life);
         let Some(present) = life.as_mut().filter(|life| !is_paused && (life.has_news || mono >= life.next_tick())) else { return };
-        let (mut runnable, incarnation) = (present.take_turn(mono), present.incarnation);
+        let Some(mut tasks) = present.tasks.take() else { return };
+        let (passed, incarnation) = (present.pass(mono), present.incarnation);
+        present.has_news = false;
         drop(life);
-        set_system_clock(wall);
-        let here = Here::enter(self, index, incarnation);
+        let running = Running { shared: Arc::clone(&self.shared), service: index, incarnation };
+        let here = Here::replace(Some(Here { running, waiter: Waiter::Host(Rc::clone(self)) }));
         self.note_running(Some(slot), 0);
-        let end = runnable.run(|closures| self.note_running(Some(slot), closures));
+        let mut run = || {
+            SystemClock::set_current(wall);
+            tasks.run(passed, |closures| self.note_running(Some(slot), closures))
+        };
+        let end = if index == 0 { run() } else { slot.clock.enter(run) };
         self.note_running(None, 0);
+        drop(here);
         let mut life = locked(&slot.life);
         let Some(present) = life.as_mut().filter(|life| life.incarnation == incarnation) else {
             // The service's process crashed during a blocking call.
             drop(life);
-            return drop((runnable, here));
+            return tasks.end();
         };
-        present.keep(runnable);
-        drop((life, here));
-        let Some(how) = end else { return };
-        let mut world = locked(&self.world);
+        present.tasks = Some(tasks);
+        drop(life);
+        // The end of the run interrupts a blocking call, which is not an exit of the service.
+        let Some(how) = end.filter(|_| self.shared.services.get(index).is_some_and(|service| service.is_alive(incarnation))) else {
+            return;
+        };
+        let mut world = locked(&self.shared.world);
         let error = match &how {
             ProgramEnd::Returned => None,
             ProgramEnd::Failed(error) => Some(format!("it returned an error: {error}")),
@@ -356,60 +408,51 @@ impl Host {
     }
 
     fn note_running(&self, slot: Option<&Slot>, closures: usize) {
-        let mut running = locked(&self.running);
-        let number = running.number + 1;
-        *running = Running { name: slot.map(|slot| slot.service.name.clone()), number, closures };
+        let mut progress = locked(&self.progress);
+        let number = progress.number + 1;
+        *progress = Progress { name: slot.map(|slot| slot.service.name.clone()), number, closures };
     }
 
-    pub(super) fn with_world<T>(&self, act: impl FnOnce(&mut World, ProcessId) -> T, service: usize) -> Option<T> {
-        let slot = self.slots.get(service)?;
-        Some(act(&mut locked(&self.world), slot.process))
-    }
-
-    /// Like [`Host::with_world`], but does nothing if the simulator is currently locked.
-    pub(super) fn try_with_world(&self, act: impl FnOnce(&mut World, ProcessId), service: usize) {
-        if let (Some(slot), Ok(mut world)) = (self.slots.get(service), self.world.try_lock()) {
-            act(&mut world, slot.process);
-        }
-    }
-
-    pub(super) fn calls(&self, service: usize) -> Option<MutexGuard<'_, Calls>> {
-        self.slots.get(service).map(|slot| locked(&slot.calls))
-    }
-
-    /// Runs the simulation until a reply arrives, without running any other service task. This behavior models a blocking call on a
-    /// single-threaded runtime.
+    /// Runs the simulation until `awaited` occurs or the service's monotonic clock reaches `deadline`, without running any other
+    /// service task. This behavior models a blocking call on a single-threaded runtime.
     ///
-    /// Returns `Ok(None)` if `timeout` expires, and an error if the process crashes or the run ends.
-    pub(super) fn block(&self, here: &Here, number: u32, timeout: Option<Duration>) -> Result<Option<ClientReply>, Gone> {
-        let slot = self.slots.get(here.service).ok_or(Gone)?;
-        let deadline = {
-            let world = locked(&self.world);
-            timeout.map(|timeout| world.time_at(slot.process, world.clocks(slot.process).0.plus(timeout)).max(world.now()))
-        };
-        let reply = loop {
-            if let Some(reply) = locked(&slot.calls).take(number) {
-                break Some(reply);
+    /// Returns an error if the process crashes or the run ends.
+    pub(super) fn block(&self, running: &Running, awaited: Awaited, deadline: Option<Instant>) -> Result<(), Gone> {
+        let slot = self.slots.get(running.service).ok_or(Gone)?;
+        // A panic in another task ends the incarnation, so this task must not keep the host from noticing it.
+        while !running.service().has_panicked() {
+            let world = locked(&self.shared.world);
+            let ((mono, wall), is_paused) = (world.clocks(slot.process), world.is_paused(slot.process));
+            let due = deadline.map_or(self.end, |deadline| world.time_at(slot.process, deadline));
+            // A paused process notices neither replies nor timeouts, and does not report when it resumes.
+            let limit = if is_paused { world.now().plus(Duration::from_millis(1)) } else { due }.min(self.end);
+            drop(world);
+            let is_over = running.has_occurred(awaited) || deadline.is_some_and(|deadline| mono >= deadline);
+            if !is_paused && (is_over || awaited.runs_listeners()) {
+                move_clock(locked(&slot.life).as_mut().map(|life| life.pass(mono)).unwrap_or_default());
+                SystemClock::set_current(wall);
+                if awaited.runs_listeners() {
+                    running.run_listeners();
+                }
+                if is_over {
+                    return Ok(());
+                }
             }
-            let stop = self.advance(deadline.unwrap_or(self.end).min(self.end));
-            let is_alive = locked(&slot.life).as_ref().is_some_and(|life| life.incarnation == here.incarnation);
-            if stop == Stop::Over || !is_alive {
-                return Err(Gone);
+            if self.advance(limit) == Stop::Over {
+                running.service().set_incarnation(None);
             }
-            // The timeout does not fire while the process is paused.
-            let is_paused = locked(&self.world).is_paused(slot.process);
-            if stop == Stop::Reached && !is_paused {
-                break None;
+            if !running.is_alive() {
+                break;
             }
-        };
-        let (mono, wall) = locked(&self.world).clocks(slot.process);
-        let passed = locked(&slot.life).as_mut().map(|life| life.pass(mono)).unwrap_or_default();
-        move_clock(passed);
-        set_system_clock(wall);
-        Ok(reply)
+        }
+        Err(Gone)
     }
 }
 
-/// The unwind payload that terminates a blocked task when its process crashes or the run ends.
-#[derive(Debug)]
-pub(super) struct Gone;
+/// Returns whether a reply reports a refused connection although the broker accepts connections. A simulated client cannot tell a
+/// refusal from a connection that fails before its first response, for example because of a network partition.
+fn is_false_refusal(reply: &ClientReply, world: &World) -> bool {
+    let ClientReply::Notice(notice) = reply else { return false };
+    matches!(**notice, ClientNotice::Disconnected(Disconnection { cause: DisconnectionCause::Refused, broker, .. })
+        if !world.refuses_connections(ProcessId::Broker(broker)))
+}

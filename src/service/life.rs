@@ -7,16 +7,19 @@
 //! Invariant: the runtime runs until no task can make progress, and its clock does not advance during that time.
 
 use std::future::{Future, poll_fn};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 
 use tokio::runtime::{Builder, Runtime};
 
-#[cfg(tokio_unstable)]
-use super::closures::Closures;
+use super::clock::SystemClock;
+use super::closures::{self, Closures};
 use super::panics::Panics;
 use super::program::{Program, ProgramEnd};
+use super::shared::Running;
+use super::shutdown::Signal;
 use super::{Env, Service};
 use crate::ids::Incarnation;
 use crate::time::{Duration, Instant};
@@ -65,68 +68,49 @@ impl Idle {
 
 pub(super) struct Life {
     pub(super) incarnation: Incarnation,
-    runtime: Arc<Runtime>,
-    idle: Arc<Idle>,
-    panics: Panics,
-    /// The handle that controls the blocking thread, or `None` while the service is running.
-    #[cfg(tokio_unstable)]
-    closures: Option<Closures>,
-    /// The service's main future, or `None` while the future is running and after it has finished.
-    program: Option<Program>,
+    /// The service's tasks, or `None` while they are running.
+    pub(super) tasks: Option<Tasks>,
+    pub(super) signal: Arc<Signal>,
     /// The process's monotonic time when the runtime was created.
     begun: Instant,
     /// The time on tokio's clock, expressed as the process's monotonic time.
     now: Instant,
     /// Whether the service has a new reply or has not run yet.
     pub(super) has_news: bool,
+    /// The simulated time at which the grace period ends, if the service has been asked to shut down.
+    pub(super) killed_at: Option<Instant>,
 }
 
-/// The state that is needed to run a service incarnation on the current thread.
-pub(super) struct Runnable {
-    pub(super) program: Option<Program>,
-    #[cfg(tokio_unstable)]
-    closures: Option<Closures>,
-    runtime: Arc<Runtime>,
+/// The runtime of a service incarnation and everything that runs on it.
+pub(super) struct Tasks {
+    running: Running,
+    /// The service's main future, or `None` after it has finished.
+    program: Option<Program>,
+    closures: Closures,
+    runtime: Runtime,
     idle: Arc<Idle>,
-    panics: Panics,
-    passed: Duration,
+    pub(super) panics: Panics,
 }
 
 impl Life {
-    pub(super) fn begin(service: &Service, env: Env, incarnation: Incarnation, now: Instant, seed: u64) -> Self {
-        let idle = Arc::new(Idle::default());
+    pub(super) fn begin(service: &Service, env: Env, running: Running, clock: &SystemClock, now: Instant, seed: u64) -> Self {
+        let (idle, incarnation, signal) = (Arc::new(Idle::default()), running.incarnation, Arc::clone(&env.signal));
         let parked = Arc::clone(&idle);
         let mut builder = Builder::new_current_thread();
         builder.enable_time().start_paused(true).on_thread_park(move || parked.note_parked());
         // The runtime starts threads only for `spawn_blocking` closures.
         let panics = Panics::default();
         let of_closures = panics.clone();
-        builder.on_thread_start(move || of_closures.enter());
+        builder.on_thread_start(move || of_closures.enter()).max_blocking_threads(closures::THREADS);
         #[cfg(tokio_unstable)]
-        {
-            builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&(seed ^ u64::from(incarnation.0) << 32).to_le_bytes()));
-            builder.max_blocking_threads(1);
-        }
+        builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&(seed ^ u64::from(incarnation.0) << 32).to_le_bytes()));
         #[cfg(not(tokio_unstable))]
         let _ = seed;
-        let runtime = Arc::new(builder.build().expect("building a runtime without I/O cannot fail"));
-        // Enter the runtime first, because the service function may create timers before its future is polled.
-        let program = {
-            let _entered = runtime.enter();
-            Program::new((service.program)(env))
-        };
-        Self {
-            incarnation,
-            #[cfg(tokio_unstable)]
-            closures: Some(Closures::begin(&runtime)),
-            runtime,
-            idle,
-            panics,
-            program: Some(program),
-            begun: now,
-            now,
-            has_news: true,
-        }
+        let runtime = builder.build().expect("building a runtime without I/O cannot fail");
+        let closures = Closures::begin(runtime.handle(), &running, clock);
+        let program = Some(Program::new((service.program)(env)));
+        let tasks = Some(Tasks { running, program, closures, runtime, idle, panics });
+        Self { incarnation, tasks, signal, begun: now, now, has_news: true, killed_at: None }
     }
 
     /// Returns the next time on the process's clock at which a timer can fire.
@@ -141,92 +125,52 @@ impl Life {
         self.now = now;
         passed
     }
-
-    /// Moves the service's future into a [`Runnable`] so that the host can run it.
-    pub(super) fn take_turn(&mut self, now: Instant) -> Runnable {
-        self.has_news = false;
-        let passed = self.pass(now);
-        Runnable {
-            program: self.program.take(),
-            #[cfg(tokio_unstable)]
-            closures: self.closures.take(),
-            runtime: Arc::clone(&self.runtime),
-            idle: Arc::clone(&self.idle),
-            panics: self.panics.clone(),
-            passed,
-        }
-    }
-
-    /// Takes the service's future back from the [`Runnable`] after the service has run.
-    pub(super) fn keep(&mut self, ran: Runnable) {
-        self.program = ran.program;
-        #[cfg(tokio_unstable)]
-        {
-            self.closures = ran.closures;
-        }
-    }
-
-    /// Drops all of the service's tasks. The `client` module ignores any Kafka client calls from the tasks' destructors.
-    pub(super) fn end(self) {
-        {
-            let _entered = self.runtime.enter();
-            drop(self.program);
-        }
-        if let Ok(runtime) = Arc::try_unwrap(self.runtime) {
-            // Dropping the runtime would wait for blocking closures, which may be sleeping.
-            runtime.shutdown_background();
-        }
-    }
 }
 
-impl Runnable {
-    /// Runs the service until no task can make progress. If the service finishes or panics, returns how it ended. Before each batch
-    /// of `spawn_blocking` closures, `before_closures` is called with the size of the batch.
-    pub(super) fn run(&mut self, before_closures: impl Fn(usize)) -> Option<ProgramEnd> {
+impl Tasks {
+    /// Advances tokio's clock by `passed`, and runs the service until no task can make progress. If the service finishes or panics,
+    /// returns how it ended. Before `spawn_blocking` closures run, `before_closures` is called with their number.
+    pub(super) fn run(&mut self, passed: Duration, before_closures: impl Fn(usize)) -> Option<ProgramEnd> {
+        let Self { running, program, closures, runtime, idle, panics } = self;
         let mut end = None;
-        let (runtime, idle) = (Arc::clone(&self.runtime), Arc::clone(&self.idle));
-        self.panics.enter();
+        panics.enter();
+        // The panic hook records a panic in a callback.
+        let run_listeners = || catch_unwind(AssertUnwindSafe(|| running.run_listeners())).unwrap_or(false);
         runtime.block_on(async {
-            if self.passed > Duration::ZERO {
-                tokio::time::advance(std::time::Duration::from_micros(self.passed.0)).await;
+            if passed > Duration::ZERO {
+                tokio::time::advance(std::time::Duration::from_micros(passed.0)).await;
             }
+            run_listeners();
             loop {
                 let mut waits = pin!(idle.wait());
                 poll_fn(|task| {
-                    if let Some(running) = &mut self.program
-                        && let Poll::Ready(how) = running.poll(task.waker())
+                    if let Some(main) = program.as_mut().filter(|_| running.is_alive())
+                        && let Poll::Ready(how) = main.poll(task.waker())
                     {
-                        (self.program, end) = (None, Some(how));
+                        (*program, end) = (None, Some(how));
                     }
                     waits.as_mut().poll(task)
                 })
                 .await;
-                if !self.run_closures(&before_closures) {
+                if !running.is_alive() || !(run_listeners() || closures.run(&before_closures)) {
                     break;
                 }
             }
         });
         Panics::leave();
         // A panic in any task ends the incarnation, as it would in a program that is built with `panic = "abort"`.
-        self.panics.take().map(ProgramEnd::Panicked).or(end)
+        panics.take().map(ProgramEnd::Panicked).or(end)
     }
 
-    /// Runs the queued `spawn_blocking` closures and returns whether there were any.
-    #[cfg(tokio_unstable)]
-    fn run_closures(&mut self, before: impl Fn(usize)) -> bool {
-        let (waiting, closures) = (Closures::waiting(&self.runtime), self.closures.as_mut());
-        let Some(closures) = closures.filter(|_| waiting > 0) else { return false };
-        before(waiting);
-        closures.run(&self.runtime);
-        true
-    }
-
-    /// Always returns `false`, because queued closures cannot be counted without tokio's unstable metrics. Without those metrics,
-    /// the operating system's scheduler decides when the `spawn_blocking` closures run (see `trial::missing_flags`).
-    #[cfg(not(tokio_unstable))]
-    #[allow(clippy::unused_self, reason = "the `tokio_unstable` version needs `self`")]
-    fn run_closures(&mut self, _: impl Fn(usize)) -> bool {
-        false
+    /// Drops all of the service's tasks. The `client` module ignores any Kafka client calls from the tasks' destructors.
+    pub(super) fn end(mut self) {
+        self.closures.terminate();
+        {
+            let _entered = self.runtime.enter();
+            drop(self.program);
+        }
+        // Dropping the runtime would wait for its blocking threads, which are released only afterward.
+        self.runtime.shutdown_background();
     }
 }
 

@@ -23,6 +23,11 @@ pub(super) fn captured<T>(run: impl FnOnce() -> T) -> T {
     tracing::subscriber::with_default(Lines, run)
 }
 
+/// Records the `tracing` output of the current thread as events, until the guard is dropped.
+pub(super) fn capture_thread() -> tracing::subscriber::DefaultGuard {
+    tracing::subscriber::set_default(Lines)
+}
+
 fn is_of_service(target: &str) -> bool {
     !NOT_OF_SERVICES.iter().any(|other| target.starts_with(other))
 }
@@ -34,7 +39,7 @@ impl log::Log for Lines {
 
     fn log(&self, line: &log::Record<'_>) {
         if log::Log::enabled(self, line.metadata()) {
-            super::client::log(match line.level() {
+            super::shared::log(match line.level() {
                 log::Level::Info => line.args().to_string(),
                 level => format!("{level}: {}", line.args()),
             });
@@ -68,7 +73,7 @@ impl Subscriber for Lines {
             let _ = write!(text.0, "{}: ", event.metadata().level());
         }
         event.record(&mut text);
-        super::client::log(text.0);
+        super::shared::log(text.0);
     }
 
     fn enter(&self, _: &Id) {}

@@ -5,7 +5,8 @@
 //! which has the same API as `rdkafka` and is built on the [`client`] module.
 //!
 //! Each service has a separate tokio runtime whose clock follows simulated time. If the service's process crashes, all of its tasks
-//! are dropped. When the process restarts, the service function is called again. Pausing the process suspends the service.
+//! are dropped. When the process restarts, the service function is called again. Pausing the process suspends the service, and a
+//! `shutdown` fault completes [`Env::shutdown_signal`]. State that must survive a crash belongs in a [`Dependency`].
 //!
 //! # Determinism
 //!
@@ -18,22 +19,30 @@
 //! | module | purpose |
 //! |---|---|
 //! | `host` | schedules the simulator and the services |
-//! | `life` | holds the runtime and clock of one service incarnation |
+//! | `shared` | holds the state that service code can reach from any of its threads |
+//! | `life` | holds the runtime of one service incarnation |
+//! | `clock` | gives each service its own system clock and random numbers |
 //! | `program` | polls the service's main future |
 //! | `panics` | detects panics in spawned tasks |
 //! | `closures` | runs `spawn_blocking` closures |
-//! | [`client`] | handles blocking and async calls to Kafka clients |
+//! | [`client`], `calls` | handle blocking and async calls to Kafka clients |
+//! | `dependency` | simulates another system that a service calls |
+//! | `shutdown` | delivers the shutdown signal |
 //! | `logs` | captures log output |
 //! | `trial` | runs seeds, reports failures and writes traces |
 
+mod calls;
 pub mod client;
-#[cfg(tokio_unstable)]
+mod clock;
 mod closures;
+mod dependency;
 mod host;
 mod life;
 mod logs;
 mod panics;
 mod program;
+mod shared;
+mod shutdown;
 mod trial;
 
 use std::fmt::Display;
@@ -41,15 +50,27 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
+pub use crate::check::account::applications::StoredRecord;
+pub use dependency::{Dependency, DependencyError, Topics};
 pub use trial::{ServiceOutcome, ServiceTrial};
 
 /// The environment that is passed to a service function.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct Env {
     name: String,
     life: u32,
     bootstrap_servers: String,
+    signal: Arc<shutdown::Signal>,
+    dependencies: dependency::Instances,
 }
+
+impl PartialEq for Env {
+    fn eq(&self, other: &Self) -> bool {
+        (&self.name, self.life, &self.bootstrap_servers) == (&other.name, other.life, &other.bootstrap_servers)
+    }
+}
+
+impl Eq for Env {}
 
 impl Env {
     /// Returns the service's name in the scenario.
@@ -76,6 +97,42 @@ impl Env {
     pub fn bootstrap_servers(&self) -> &str {
         &self.bootstrap_servers
     }
+
+    /// Returns a future that completes when a `shutdown` fault asks the service to stop, like a handler for SIGTERM.
+    ///
+    /// The service must then return within its [grace period](ServiceTrial::grace_period), or it is killed. A service that has
+    /// called neither this method nor [`Env::is_shutting_down`] has no handler, so the fault kills it immediately.
+    pub fn shutdown_signal(&self) -> impl Future<Output = ()> + Send + Unpin + use<> {
+        self.signal.wait()
+    }
+
+    /// Returns whether a `shutdown` fault has asked the service to stop. This method is the equivalent of
+    /// [`Env::shutdown_signal`] for a loop of blocking polls.
+    #[must_use]
+    pub fn is_shutting_down(&self) -> bool {
+        self.signal.is_requested()
+    }
+
+    /// Returns the dependency that [`ServiceTrial::dependency`] added under this name.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the test has no dependency with this name and type.
+    #[must_use]
+    pub fn dependency<T: Send + 'static>(&self, name: &str) -> Dependency<T> {
+        self.dependencies.get(name)
+    }
+}
+
+/// Blocks the current thread of a service for a span of simulated time. This function replaces `std::thread::sleep`, which takes
+/// real time.
+///
+/// # Panics
+///
+/// Panics if called outside a service.
+pub fn sleep(duration: std::time::Duration) {
+    let here = shared::Here::get().expect("`tribunal::service::sleep` must be called by a simulated service");
+    here.block(calls::Awaited::Time, Some(crate::Duration(u64::try_from(duration.as_micros()).unwrap_or(u64::MAX))));
 }
 
 /// A type that a service function can return: `()`, a `Result` or `!`.
@@ -136,9 +193,11 @@ impl Service {
         F: Fn(Env) -> R + Send + Sync + 'static,
         R: Future<Output: Ending> + 'static,
     {
+        let program = Arc::new(program);
         let program: ProgramFunction = Arc::new(move |env| {
-            let running = program(env);
-            Box::pin(async move { running.await.error() })
+            // Call the function inside the future, so that it runs as part of the service and can create Kafka clients.
+            let program = Arc::clone(&program);
+            Box::pin(async move { program(env).await.error() })
         });
         Self { name: name.to_owned(), program }
     }

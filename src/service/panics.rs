@@ -31,6 +31,15 @@ impl Panics {
         RUNNING.set(None);
     }
 
+    /// Records a panic, unless the incarnation has already panicked.
+    pub(super) fn note(&self, message: impl FnOnce() -> String) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert_with(message);
+    }
+
+    pub(super) fn has_occurred(&self) -> bool {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+    }
+
     pub(super) fn take(&self) -> Option<String> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
@@ -63,8 +72,8 @@ pub(super) fn install_hook() {
 fn note(panic: &PanicHookInfo<'_>) {
     // The thread-local variable is gone if the thread panics while it exits.
     let _ = RUNNING.try_with(|running| {
-        if let Some(Panics(first)) = &*running.borrow() {
-            first.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert_with(|| text_of(panic.payload()));
+        if let Some(panics) = &*running.borrow() {
+            panics.note(|| text_of(panic.payload()));
         }
     });
 }

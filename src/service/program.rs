@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
 
-use super::host::Gone;
+use super::shared::Gone;
 
 /// Describes how a service function finished.
 #[derive(Clone, Debug, PartialEq, Eq)]

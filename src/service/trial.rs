@@ -7,7 +7,8 @@ use std::ops::{ControlFlow, Range};
 use std::panic::Location;
 use std::sync::Once;
 
-use super::host::{self, Ended, ServiceRun};
+use super::dependency::{Definitions, Topics};
+use super::host::{self, Ended, Programs, ServiceRun};
 use super::program::ProgramEnd;
 use super::{Ending, Env, Service};
 use crate::check::account::applications::{Applications, Findings};
@@ -27,6 +28,8 @@ use crate::trial::{Outcome, test_output};
 /// The default time that services are given to finish their work after the scenario ends. [`ServiceTrial::settling`] overrides this
 /// value.
 const SETTLING: Duration = Duration::from_secs(10);
+/// The default time that a service has to return after a shutdown signal, which is also the default in Kubernetes.
+const GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// The maximum number of trace files to write for the failing runs of a batch.
 const TRACES_MAX: usize = 10;
 /// The check name that is reported when a service itself fails.
@@ -38,6 +41,8 @@ pub struct ServiceTrial {
     services: Vec<Service>,
     requirements: Requirements,
     settling: Duration,
+    grace_period: Duration,
+    dependencies: Definitions,
 }
 
 /// The result of running services with one seed.
@@ -55,7 +60,8 @@ pub struct ServiceOutcome {
 
 impl ServiceTrial {
     pub(super) fn new(service: Service) -> Self {
-        Self { services: vec![service], requirements: Requirements::default(), settling: SETTLING }
+        let (requirements, dependencies) = (Requirements::default(), Definitions::default());
+        Self { services: vec![service], requirements, settling: SETTLING, grace_period: GRACE_PERIOD, dependencies }
     }
 
     /// Adds another service to the test.
@@ -67,6 +73,45 @@ impl ServiceTrial {
     {
         self.services.push(Service::new(name, program));
         self
+    }
+
+    /// Adds a [`Dependency`](super::Dependency), such as a fake database, whose state survives crashes. `initial` creates the state
+    /// for each run, and a service obtains the dependency from [`Env::dependency`].
+    ///
+    /// To inject faults into the dependency, declare it in the scenario's `[[services]]`.
+    #[must_use]
+    pub fn dependency<T: Send + 'static>(mut self, name: &str, initial: impl Fn() -> T + Send + Sync + 'static) -> Self {
+        self.dependencies.add(name, initial);
+        self
+    }
+
+    /// Calls `check` at the end of each run with the state of a dependency and the records in the topics. The run fails if `check`
+    /// returns an error or panics.
+    ///
+    /// # Panics
+    ///
+    /// Panics if [`ServiceTrial::dependency`] has not added a dependency with this name and type.
+    #[must_use]
+    pub fn check_state<T: Send + 'static, R: Ending>(
+        mut self,
+        name: &str,
+        check: impl Fn(&T, &Topics<'_>) -> R + Send + Sync + 'static,
+    ) -> Self {
+        self.dependencies.add_check(name, check);
+        self
+    }
+
+    /// Sets how long a service may take to return after [`Env::shutdown_signal`] has completed. A service that takes longer is
+    /// killed, and the verdict has a warning. The default is 30 seconds.
+    #[must_use]
+    pub fn grace_period(mut self, time: Duration) -> Self {
+        self.grace_period = time;
+        self
+    }
+
+    /// Returns the names of the services and the dependencies.
+    fn names(&self) -> impl Iterator<Item = &str> {
+        self.services.iter().map(|service| service.name.as_str()).chain(self.dependencies.names())
     }
 
     /// Requires exactly one record in the topic `to` for each record in the topic `from`. Records are matched by key, or by value
@@ -182,20 +227,19 @@ impl ServiceTrial {
             producer.load.iter_mut().for_each(|load| load.until = load.until.min(end));
         }
         scenario.duration = scenario.duration.plus(self.settling);
-        for service in &self.services {
-            if scenario.services.iter().any(|known| known.setup.name == service.name) {
+        for name in self.names() {
+            if scenario.services.iter().any(|known| known.setup.name == name) {
                 continue;
             }
             assert!(
-                !scenario.processes().iter().any(|(_, name)| *name == service.name),
-                "the scenario already has a process named `{}`; give the service a different name",
-                service.name
+                !scenario.processes().iter().any(|(_, other)| *other == name),
+                "the scenario already has a process named `{name}`; give the service a different name",
             );
             let clients = scenario.processes().into_iter().filter(|(process, _)| matches!(process, ProcessId::Client(_)));
             let number = u16::try_from(clients.count() + 1).expect("a scenario has fewer than 65,535 clients");
             let setup = ServiceSetup {
                 process: ProcessId::Client(number),
-                name: service.name.clone(),
+                name: name.to_owned(),
                 bootstrap: (1..=scenario.cluster.brokers).map(BrokerId).collect(),
                 variants: scenario.variants,
             };
@@ -234,11 +278,14 @@ impl ServiceTrial {
             recorder.observe(event, source);
             applications.observe_with(event, senders.of(event), own.as_mut());
         };
-        let ServiceRun { summary, ended, stuck } = host::run(scenario, &RunOptions::of(seed), &self.services, &mut observe);
+        let dependencies = self.dependencies.instantiate(scenario);
+        let programs =
+            Programs { services: self.services.clone(), dependencies: dependencies.clone(), grace_period: self.grace_period };
+        let ServiceRun { summary, ended, stuck, warnings } = host::run(scenario, &RunOptions::of(seed), programs, &mut observe);
         let checks = applications.checks();
         let (findings, account) = (applications.findings(checks.names()), applications.summary());
         let ended: Vec<_> = ended.iter().filter_map(|ended| failure(ended, &account)).collect();
-        let functions: Vec<&str> = self.services.iter().map(|service| service.name.as_str()).collect();
+        let functions: Vec<&str> = self.names().collect();
         let own = own.map(|own| own.finish(checks));
         let mut outcome =
             Outcome::of_checks(scenario, (seed, summary), (checks.clone(), own, account), ServiceCode::Provided(&functions));
@@ -249,6 +296,11 @@ impl ServiceTrial {
         verdict
             .failures
             .retain(|idle| idle.allowance() != Some(Allowance::Idle) || ended.iter().all(|it| it.subject != idle.subject));
+        verdict.warnings.extend(warnings);
+        // A stuck service may still hold the lock on a dependency's state.
+        if stuck.is_none() {
+            self.dependencies.evaluate(&dependencies, &Topics::new(&applications, scenario), &mut verdict);
+        }
         verdict.failures.splice(0..0, self.undeclared(original).into_iter().chain(ended));
         if let Some(name) = stuck {
             let summary = format!(
@@ -286,10 +338,14 @@ impl ServiceTrial {
     }
 }
 
-/// Calls the given closure once per seed and combines the outcomes.
+/// Calls the given closure once per seed, combines the outcomes, and prints each distinct warning once.
 fn gather(seeds: Range<u64>, one: &(dyn Fn(u64) -> ServiceOutcome + Sync)) -> Batch {
-    let mut batch = Batch::default();
+    let (mut batch, mut printed) = (Batch::default(), BTreeSet::new());
     explore(&Plan::of(seeds), one, |_, ran| {
+        // A batch holds no verdicts, so the warnings would otherwise be lost.
+        for warning in ran.outcome.verdict.warnings.iter().filter(|warning| printed.insert((*warning).clone())) {
+            eprintln!("tribunal: warning: {warning}");
+        }
         batch.add(&Batch::of(&ran.outcome));
         ControlFlow::Continue(())
     });

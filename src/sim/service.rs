@@ -8,10 +8,16 @@ use std::sync::Arc;
 
 use super::process::{PendingInput, Process};
 use super::world::World;
+use crate::choice::{ChoiceKind, Odds, Subject};
 use crate::context::{Command, ServiceCall, ServiceReply};
-use crate::event::ClientFact;
+use crate::event::{ClientFact, CrashKind};
 use crate::ids::{Incarnation, ProcessId};
-use crate::time::{Instant, Timestamp, Trail};
+use crate::node::Node;
+use crate::time::{Duration, Instant, Timestamp, Trail};
+
+/// The `Subject` ID that identifies random choices about messages to and from a dependency. This ID does not collide with any Kafka
+/// API key.
+const DEPENDENCY: u64 = 3_000;
 
 impl World {
     /// Passes a call from a service to one of its clients. The call is lost if the process is down.
@@ -46,14 +52,7 @@ impl World {
     /// Returns whether every running broker has all of the given topics in its metadata.
     #[must_use]
     pub fn has_topics(&self, mut names: impl Iterator<Item = impl AsRef<str>>) -> bool {
-        let images: Vec<_> = self
-            .slots
-            .iter()
-            .filter_map(|slot| match slot.process.as_deref() {
-                Some(Process::Node(node)) => Some(node.broker()?.image()),
-                _ => None,
-            })
-            .collect();
+        let images: Vec<_> = self.running_nodes().filter_map(|node| Some(node.broker()?.image())).collect();
         !images.is_empty() && names.all(|name| images.iter().all(|image| image.topic_by_name(name.as_ref()).is_some()))
     }
 
@@ -76,6 +75,52 @@ impl World {
         if self.slots[index].is_up {
             self.exit(index, error, Trail::NONE);
         }
+    }
+
+    /// Kills a service that did not exit after a shutdown request.
+    pub fn kill_service(&mut self, service: ProcessId) {
+        let index = self.index_of(service);
+        if self.slots[index].is_up {
+            self.crash(index, CrashKind::Process, None, Trail::NONE);
+        }
+    }
+
+    /// Returns whether a server's host rejects connections, because the server's process has ended while the host is running.
+    #[must_use]
+    pub fn refuses_connections(&self, server: ProcessId) -> bool {
+        let index = self.index_of(server);
+        !self.slots[index].is_up && !self.is_silent(index)
+    }
+
+    /// Returns the servers that are running.
+    pub fn running_nodes(&self) -> impl Iterator<Item = &Node> {
+        self.slots.iter().filter_map(|slot| match slot.process.as_deref() {
+            Some(Process::Node(node)) => Some(node),
+            _ => None,
+        })
+    }
+
+    /// Applies the network faults to a message between a service and one of its dependencies. Returns the delay that the faults add,
+    /// or `None` if the message is lost and must be retransmitted.
+    pub fn carry_to_dependency(&mut self, from: ProcessId, to: ProcessId) -> Option<Duration> {
+        let (sender, receiver, subject) = (self.index_of(from), self.index_of(to), Subject::link(from, to, DEPENDENCY));
+        let faults = self.network.faults.for_message(sender, receiver, None);
+        let cut = self.network.faults.cut(sender, receiver);
+        let is_lost = |(_, ppm): &(_, u32)| self.choices.choose(ChoiceKind::Loss, subject, Odds::Chance { ppm: *ppm }) == 1;
+        if let Some(fault) = cut.or_else(|| faults.loss.filter(is_lost).map(|(fault, _)| fault)) {
+            self.faults.add_impact(Some(fault), |impact| impact.held += 1);
+            return None;
+        }
+        let Some((fault, by)) = faults.delay else { return Some(Duration::ZERO) };
+        self.faults.add_impact(Some(fault), |impact| impact.delayed += 1);
+        let odds = Odds::Range { low: 0, high: faults.jitter.0, quiet: faults.jitter.0 / 2 };
+        Some(by.plus(Duration(self.choices.choose(ChoiceKind::Delay, subject, odds))))
+    }
+
+    /// Emits the event for a request that a dependency has executed for the service `by`.
+    #[track_caller]
+    pub fn note_dependency_call(&mut self, dependency: ProcessId, by: &str) {
+        self.emit(dependency, Trail::NONE, ClientFact::DependencyCalled { by: Arc::new(by.to_owned()) });
     }
 
     /// Emits a service's log line as an event.

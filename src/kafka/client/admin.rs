@@ -252,8 +252,9 @@ impl Admin {
     ///
     /// Kafka differs: Kafka's admin client does not retry INVALID_REPLICATION_FACTOR or INVALID_REPLICA_ASSIGNMENT. A scenario
     /// creates its topics while the brokers are still registering, so the simulated admin client retries these errors until the
-    /// command times out.
+    /// command times out. A service's admin client reports them immediately.
     fn apply_created(&mut self, response: CreateTopicsResponse, cx: &mut Context<'_>) {
+        let waits_for_brokers = self.answers.is_none();
         let Some(PendingCommand { command: AdminCommand::Create(request), fatal_error, last_error, .. }) =
             self.commands.front_mut()
         else {
@@ -265,7 +266,7 @@ impl Admin {
                 // A retry includes only the remaining topics, because a topic that was already created would fail with
                 // TOPIC_ALREADY_EXISTS.
                 Ok(_) => request.topics.retain(|topic| topic.name != created.name),
-                Err(code) if code.is_retriable() || needs_more_brokers(code) => *last_error = Some(code),
+                Err(code) if code.is_retriable() || (waits_for_brokers && needs_more_brokers(code)) => *last_error = Some(code),
                 Err(code) => {
                     *fatal_error = fatal_error.or(Some(code));
                     request.topics.retain(|topic| topic.name != created.name);

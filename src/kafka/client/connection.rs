@@ -17,7 +17,8 @@
 use std::collections::VecDeque;
 
 use super::backoff::{Backoff, Reason};
-use tribunal_model::context::Context;
+use super::service::notify;
+use tribunal_model::context::{ClientNotice, Context, Disconnection, DisconnectionCause};
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerId, BrokerSet, CorrelationId, ProcessId};
 use tribunal_model::protocol::Request;
@@ -137,11 +138,16 @@ pub(super) struct Connections<W> {
     request_timeout: Duration,
     backoff: Backoff,
     purpose: Purpose,
+    /// The brokers that have responded on their current connection.
+    up: BrokerSet,
+    /// The brokers whose connections have failed since a connection was last established.
+    down: BrokerSet,
 }
 
 impl<W> Connections<W> {
     pub(super) fn new(request_timeout: Duration, backoff: Backoff) -> Self {
-        Self { peers: Vec::new(), next_correlation: 0, request_timeout, backoff, purpose: Purpose::Client }
+        let (up, down) = (BrokerSet::EMPTY, BrokerSet::EMPTY);
+        Self { peers: Vec::new(), next_correlation: 0, request_timeout, backoff, purpose: Purpose::Client, up, down }
     }
 
     /// Creates the set of connections that a consumer uses for group coordinators.
@@ -247,12 +253,16 @@ impl<W> Connections<W> {
             }
             Some(_) => {}
         }
+        if !self.up.contains(from) {
+            (self.up, self.down) = (self.up.with(from), BrokerSet::EMPTY);
+        }
         Some(request.tag)
     }
 
     /// Handles a connection that was closed by the broker or by a request timeout. Starts the reconnect backoff and returns the
     /// tags of all in-flight requests, oldest first.
     pub(super) fn lost(&mut self, broker: BrokerId, timers: &mut Timers<ClientTimer>, cx: &mut Context<'_>) -> Vec<W> {
+        self.report_disconnection(broker, cx);
         let (backoff, now, reason) = (self.backoff, cx.mono(), self.reconnect_reason(broker));
         let (request_due, reconnect_due) = (self.request_due(broker), self.reconnect_due(broker));
         let peer = self.peer(broker);
@@ -265,6 +275,19 @@ impl<W> Connections<W> {
         timers.cancel(request_due);
         timers.set(reconnect_due, retry_at, cx.trail());
         lost
+    }
+
+    /// Notifies the service that owns these connections, if any, of a lost connection.
+    fn report_disconnection(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+        let Some(client) = self.purpose.service_client() else { return };
+        let cause = match self.peer(broker).earliest_deadline() {
+            Some(deadline) if deadline <= cx.mono() => DisconnectionCause::TimedOut,
+            _ if self.up.contains(broker) => DisconnectionCause::Closed,
+            _ => DisconnectionCause::Refused,
+        };
+        (self.up, self.down) = (self.up.without(broker), self.down.with(broker));
+        let disconnection = Disconnection { broker, is_coordinator: self.purpose.is_for_coordinator(), cause, down: self.down };
+        notify(client, ClientNotice::Disconnected(disconnection), cx);
     }
 
     /// Ends the reconnect backoff for a broker.

@@ -169,7 +169,11 @@ fn read_batch(
                 if reading.keeps_values {
                     let own = |part: &[u8]| bytes.slice_ref(part);
                     let headers = raw.headers().map(|(key, value)| (own(key), value.map(own))).collect();
-                    bodies.push(RecordBody { value: raw.value.map(own), headers });
+                    bodies.push(RecordBody {
+                        value: raw.value.map(own),
+                        headers,
+                        timestamp_type: header.attributes.timestamp_type(),
+                    });
                 }
             }
             Ok(())

@@ -96,7 +96,10 @@ pub(super) fn apply_listed(
         return true;
     }
     match (listed.offset, spec) {
-        (Some(offset), _) => assigned.seek(FetchPosition { offset, offset_epoch: None, leader }, why, cx),
+        (Some(offset), _) => {
+            let offset = tribunal_model::ids::Offset(offset.0.saturating_sub(std::mem::take(&mut assigned.service.tail)));
+            assigned.seek(FetchPosition { offset, offset_epoch: None, leader }, why, cx);
+        }
         // No record is at or after the timestamp, so start at the end of the log.
         (None, OffsetSpec::Timestamp(_) | OffsetSpec::StableTimestamp(_)) => {
             assigned.state = FetchState::Resetting { spec: OffsetSpec::Latest, why }

@@ -70,6 +70,8 @@ pub(super) struct Metadata {
     tracks_topic_ids: bool,
     is_busy_without_topic: bool,
     needs_all_topics: bool,
+    /// Whether the last request asked for all topics.
+    has_asked_for_all: bool,
     version: u32,
     needs_update: bool,
     is_in_flight: bool,
@@ -93,6 +95,7 @@ impl Metadata {
             tracks_topic_ids: setup.tracks_topic_ids,
             is_busy_without_topic: setup.is_busy_without_topic,
             needs_all_topics: false,
+            has_asked_for_all: false,
             version: 0,
             needs_update: true,
             is_in_flight: false,
@@ -196,7 +199,7 @@ impl Metadata {
         // A request for all topics lists no topic names, so that the broker does not recreate a deleted topic.
         let named = self.topics.iter().filter(|_| !self.needs_all_topics);
         let topics = named.map(|topic| topic.name.clone()).collect();
-        self.is_in_flight = true;
+        (self.is_in_flight, self.has_asked_for_all) = (true, self.needs_all_topics);
         let request = MetadataRequest { topics, all: self.needs_all_topics, may_create: self.may_create && !self.needs_all_topics };
         connections.send(broker, request.into(), tag, timers, cx);
     }
@@ -242,6 +245,11 @@ impl Metadata {
     /// Applies a Metadata response to the cache.
     pub(super) fn apply(&mut self, from: BrokerId, response: &MetadataResponse, cx: &mut Context<'_>) {
         self.is_in_flight = false;
+        if self.needs_all_topics && !self.has_asked_for_all {
+            // The consumer subscribed to a pattern while this request was in flight, so the response may omit matching topics.
+            self.needs_update = true;
+            return;
+        }
         if response.brokers.is_empty() {
             // Ignore an empty broker list, which a newly started broker can return, because applying it would make the client
             // forget the cluster.

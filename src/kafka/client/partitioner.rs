@@ -6,6 +6,9 @@
 //! current batch is full or the partition has received twice `batch.size` bytes (KAFKA-14156). Before Kafka 3.3, the producer
 //! switched partitions with every batch.
 //!
+//! librdkafka's partitioners, such as `consistent_random`, switch by time instead. They pick a new partition uniformly at random after
+//! `sticky.partitioning.linger.ms`, or as soon as the sticky partition has no leader.
+//!
 //! Invariant: for a given key and partition count, the producer chooses the same partition as a real Kafka client with the same
 //! partitioner.
 //!
@@ -18,6 +21,7 @@ use tribunal_model::choice::{ChoiceKind, Odds, Subject};
 use tribunal_model::config::{Partitioner, StickyPartitioner};
 use tribunal_model::context::Context;
 use tribunal_model::ids::PartitionIndex;
+use tribunal_model::time::{Duration, Instant};
 
 const MURMUR2_SEED: u32 = 0x9747_b28c;
 const MURMUR2_FACTOR: u32 = 0x5bd1_e995;
@@ -102,6 +106,8 @@ pub(super) struct PartitionChooser {
     stickiness: StickyPartitioner,
     sticky_limit: u64,
     sticky: Option<PartitionIndex>,
+    /// The time at which the sticky partition was picked.
+    picked_at: Instant,
     last: Option<PartitionIndex>,
     appended_bytes: u64,
     turn: u64,
@@ -110,12 +116,32 @@ pub(super) struct PartitionChooser {
 impl PartitionChooser {
     /// Creates a partition chooser that switches the sticky partition after `batch_size` bytes.
     pub(super) fn new(rule: Partitioner, stickiness: StickyPartitioner, batch_size: u32) -> Self {
-        Self { rule, stickiness, sticky_limit: u64::from(batch_size.max(1)), sticky: None, last: None, appended_bytes: 0, turn: 0 }
+        Self {
+            rule,
+            stickiness,
+            sticky_limit: u64::from(batch_size.max(1)),
+            sticky: None,
+            picked_at: Instant::ZERO,
+            last: None,
+            appended_bytes: 0,
+            turn: 0,
+        }
     }
 
     /// Returns the current sticky partition, which receives records without a key.
     pub(super) fn sticky(&self) -> Option<PartitionIndex> {
         self.sticky
+    }
+
+    fn switches_by_time(&self) -> bool {
+        !matches!(self.rule, Partitioner::Default | Partitioner::RoundRobin)
+    }
+
+    /// Under librdkafka's rules, clears the sticky partition if it was picked at least `linger` ago.
+    pub(super) fn expire(&mut self, linger: Duration, now: Instant) {
+        if self.switches_by_time() && now.since(self.picked_at) >= linger {
+            self.sticky = None;
+        }
     }
 
     /// Called when the next record would start a new batch in the sticky partition. Clears the sticky partition if it is time to
@@ -125,7 +151,7 @@ impl PartitionChooser {
             StickyPartitioner::PerBatch => true,
             StickyPartitioner::PerBytes => self.appended_bytes >= self.sticky_limit,
         };
-        if has_reached_limit {
+        if has_reached_limit && !self.switches_by_time() {
             self.sticky = None;
         }
     }
@@ -164,6 +190,7 @@ impl PartitionChooser {
                 let chosen = self.choose(candidates, cx);
                 self.sticky = Some(chosen);
                 self.last = Some(chosen);
+                self.picked_at = cx.mono();
                 self.appended_bytes = 0;
                 chosen
             }
@@ -174,7 +201,7 @@ impl PartitionChooser {
     /// `batch.size` bytes and its last batch is full. Once the partition has received 2 × `batch.size` bytes, the producer switches
     /// partitions even if the last batch is not full.
     pub(super) fn note_appended(&mut self, partition: PartitionIndex, bytes: u64, is_batch_full: bool) {
-        if self.sticky != Some(partition) || self.stickiness == StickyPartitioner::PerBatch {
+        if self.sticky != Some(partition) || self.stickiness == StickyPartitioner::PerBatch || self.switches_by_time() {
             return;
         }
         self.appended_bytes += bytes;
@@ -196,6 +223,7 @@ impl PartitionChooser {
         let candidates = if others.is_empty() { candidates } else { &others };
         let longest = candidates.iter().map(|candidate| candidate.queued).max().unwrap_or(0);
         let weight = |candidate: &CandidatePartition| match self.stickiness {
+            _ if self.switches_by_time() => 1,
             // The old partitioner ignored queue lengths, so it picked a slow broker as often as any other broker
             // (`StickyPartitionCache.nextPartition`).
             StickyPartitioner::PerBatch => 1,

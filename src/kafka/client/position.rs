@@ -24,7 +24,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use tribunal_model::config::AutoOffsetReset;
+use tribunal_model::config::{AutoOffsetReset, TimestampType};
 use tribunal_model::context::{Context, SeekTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, PositionReason, ReadRecord};
@@ -80,15 +80,34 @@ pub(super) struct RecordBody {
     pub(super) value: Option<Bytes>,
     /// The record's headers in their original order. Header keys may repeat.
     pub(super) headers: Vec<(Bytes, Option<Bytes>)>,
+    pub(super) timestamp_type: TimestampType,
 }
 
 /// An offset that a user program has stored for its next commit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct StoredOffset {
     pub(super) offset: Offset,
     pub(super) leader_epoch: Option<LeaderEpoch>,
+    pub(super) metadata: String,
     /// Whether the offset has been committed successfully.
     pub(super) is_committed: bool,
+}
+
+/// The state of a partition that only a service's consumer uses.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ServicePartition {
+    /// Whether the group has assigned the partition, but the user program has not started to consume it or has stopped.
+    pub(super) is_withheld: bool,
+    /// The number of offsets to subtract from the result of the pending lookup of the log end offset.
+    pub(super) tail: u64,
+    /// The position at which the last fetch without records started.
+    pub(super) end: Option<Offset>,
+    /// Whether the user program has yet to be notified of `end`.
+    pub(super) is_end_pending: bool,
+    /// The log start offset and the high watermark in the last Fetch response.
+    pub(super) watermarks: Option<(Offset, Offset)>,
+    /// The last offset that this consumer committed or fetched from the coordinator.
+    pub(super) committed: Option<Offset>,
 }
 
 /// A buffer of records that have been fetched but not yet returned by a poll.
@@ -139,6 +158,7 @@ pub(super) struct AssignedPartition {
     pub(super) stored: Option<StoredOffset>,
     /// The error that stopped the consumer from fetching the partition. The error is kept until the application receives it.
     pub(super) failure: Option<ErrorCode>,
+    pub(super) service: ServicePartition,
 }
 
 impl AssignedPartition {
@@ -158,13 +178,24 @@ impl AssignedPartition {
             buffer: None,
             stored: None,
             failure: None,
+            service: ServicePartition::default(),
         }
     }
 
     /// Returns whether the partition should be fetched. A fetchable partition has a valid position and an empty buffer, and is
-    /// neither paused nor pending revocation.
+    /// not suspended.
     pub(super) fn is_fetchable(&self) -> bool {
-        matches!(self.state, FetchState::Fetching(_)) && !self.is_paused && !self.is_pending_revocation && self.buffer.is_none()
+        matches!(self.state, FetchState::Fetching(_)) && !self.is_suspended() && self.buffer.is_none()
+    }
+
+    /// Returns whether the partition is paused, pending revocation or withheld, in which case polls do not return its records.
+    pub(super) fn is_suspended(&self) -> bool {
+        self.is_paused || self.is_pending_revocation || self.service.is_withheld
+    }
+
+    /// Returns whether the partition needs an OffsetFetch request.
+    pub(super) fn needs_committed_offset(&self) -> bool {
+        self.state == FetchState::Committed && !self.is_look_up_in_flight && !self.service.is_withheld
     }
 
     /// Returns the broker to fetch from, which is the preferred read replica if there is one and otherwise the leader.

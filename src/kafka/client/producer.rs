@@ -26,7 +26,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, SentRecord};
 use tribunal_model::ids::{PartitionIndex, SendId, TopicPartition};
 use tribunal_model::record::digest;
-use tribunal_model::time::{Instant, Timestamp, Trail};
+use tribunal_model::time::{Duration, Instant, Timestamp, Trail};
 
 /// A send that is waiting for metadata or buffer memory.
 #[derive(Clone, Debug)]
@@ -61,6 +61,8 @@ pub struct Producer {
     sends: u32,
     /// Whether the application is flushing, in which case batches do not wait for `linger.ms`.
     pub(super) is_flushing: bool,
+    /// The value of `sticky.partitioning.linger.ms`, which only librdkafka's partitioners use.
+    pub(super) sticky_linger: Duration,
     /// The state of the application that makes transactional calls. Only a transactional producer uses this field.
     pub(super) application: TransactionalApplication,
 }
@@ -74,6 +76,7 @@ impl Producer {
             waiting: VecDeque::new(),
             sends: 0,
             is_flushing: false,
+            sticky_linger: setup.config.linger.plus(setup.config.linger),
             application: TransactionalApplication::new(setup.transactions),
             setup,
         }
@@ -235,6 +238,12 @@ impl Producer {
         let (topic, key) = (*topic, record.key.as_deref());
         // The sticky partition changes only at a batch boundary, so that the current batch fills up first.
         let is_free = !self.chooser(topic).heeds(key);
+        let has_leader = self.chooser(topic).sticky().is_some_and(|sticky| self.sender.leader(topic, sticky).is_some());
+        // librdkafka's `random` partitioner picks a partition for each record that has a key.
+        let linger = if has_leader && key.is_none_or(<[u8]>::is_empty) { self.sticky_linger } else { Duration::ZERO };
+        if is_free {
+            self.chooser(topic).expire(linger, cx.mono());
+        }
         if let Some(sticky) = self.chooser(topic).sticky().filter(|_| is_free)
             && self.sender.needs_batch(QueueId::new(topic, sticky), record, *timestamp)
         {
@@ -246,17 +255,22 @@ impl Producer {
     }
 
     /// Fails a send before it has been assigned a partition. The current transaction, if any, can no longer be committed.
-    fn refuse(&mut self, send: SendId, code: ErrorCode, cx: &mut Context<'_>) {
+    pub(super) fn refuse(&mut self, send: SendId, code: ErrorCode, cx: &mut Context<'_>) {
         cx.emit(ClientFact::SendRefused { send, code });
-        self.sender.note_completion(Completion { send, partition: None, result: Err(code) });
+        self.sender.note_completion(Completion { send, partition: None, result: Err(code), log_append_time: None });
         self.sender.fail_transaction(code, false, cx);
+    }
+
+    /// Fails the sends that are waiting for metadata or memory.
+    pub(super) fn refuse_waiting(&mut self, code: ErrorCode, cx: &mut Context<'_>) {
+        for waiting in std::mem::take(&mut self.waiting) {
+            self.refuse(waiting.send, code, cx);
+        }
     }
 
     /// Simulates closing this producer and creating a new producer with the same configuration.
     pub(super) fn replace(&mut self, cx: &mut Context<'_>) {
-        for waiting in std::mem::take(&mut self.waiting) {
-            self.refuse(waiting.send, ErrorCode::ProducerFenced, cx);
-        }
+        self.refuse_waiting(ErrorCode::ProducerFenced, cx);
         self.sender.replace(cx);
     }
 

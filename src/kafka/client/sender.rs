@@ -49,6 +49,8 @@ pub(super) struct Completion {
     pub(super) partition: Option<PartitionIndex>,
     /// The record's offset or the send's error. The offset is `None` with `acks=0`.
     pub(super) result: Result<Option<Offset>, ErrorCode>,
+    /// The timestamp that the leader assigned, if the topic uses LogAppendTime.
+    pub(super) log_append_time: Option<Timestamp>,
 }
 
 /// An in-flight request from the producer.
@@ -90,6 +92,8 @@ pub(super) struct Sender {
     id_request: identity::ProducerIdRequest,
     /// The transaction state, if the producer is transactional.
     transactions: Option<SenderTransactions>,
+    /// Whether the sender behaves like librdkafka where that library differs from the Java client.
+    is_librdkafka: bool,
 }
 
 impl Sender {
@@ -116,6 +120,7 @@ impl Sender {
             ready: SortedSet::new(),
             first_to_drain: 0,
             completions: None,
+            is_librdkafka: false,
             sequences: match &transactional_id {
                 Some(_) => Some(Sequences::of_transactions()),
                 None => config.enable_idempotence.then(Sequences::default),
@@ -134,7 +139,7 @@ impl Sender {
 
     /// Configures the sender for one of a service's clients.
     pub(super) fn of_service(self, client: u8) -> Self {
-        Self { connections: self.connections.of_service(client), completions: Some(Vec::new()), ..self }
+        Self { connections: self.connections.of_service(client), completions: Some(Vec::new()), is_librdkafka: true, ..self }
     }
 
     /// Returns whether the application needs the result of each send.
@@ -177,6 +182,20 @@ impl Sender {
 
     fn partition_count(&self, topic: usize) -> u32 {
         u32::try_from(self.metadata.partition_count(topic)).expect("a partition count fits in 32 bits")
+    }
+
+    /// Returns the producer's metadata cache.
+    pub(super) fn metadata(&self) -> &Metadata {
+        &self.metadata
+    }
+
+    pub(super) fn leader(&self, topic: usize, partition: PartitionIndex) -> Option<BrokerId> {
+        self.metadata.leader(topic, partition).map(|known| known.leader)
+    }
+
+    /// Returns whether the producer uses the request versions from before KIP-890, as librdkafka does.
+    fn uses_old_versions(&self) -> bool {
+        self.connections.purpose().service_client().is_some()
     }
 
     pub(super) fn topic_refusal(&self, topic: usize) -> Option<ErrorCode> {
@@ -447,7 +466,7 @@ impl Sender {
         let transactional_id = self.transactions.as_ref().map(|transactions| transactions.manager.id.clone());
         let request = ProduceRequest {
             transactional_id,
-            adds_own_partitions: false,
+            adds_own_partitions: self.uses_old_versions() && self.transactions.is_some(),
             acks,
             timeout: self.setup.config.request_timeout,
             partitions,
@@ -462,7 +481,7 @@ impl Sender {
         self.connections.send_unanswered(broker, request.into(), cx);
         for (queue, key) in drained {
             self.accumulator.unmute(queue);
-            self.acknowledge(key, None, None, cx);
+            self.acknowledge(key, None, None, None, cx);
             self.update_readiness(queue, cx);
         }
     }

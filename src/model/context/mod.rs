@@ -28,7 +28,10 @@ pub use input::{
     Command, ConsumedOffsets, ConsumerCommand, GroupOrder, Input, Message, NewRecord, ReplyTo, SeekTo, TransactionOrder,
 };
 pub use outbox::{Effect, Outbox, Outgoing, Payload};
-pub use service::{ClientCall, ClientReply, PartitionChange, SentReply, ServiceCall, ServiceRecord, ServiceReply};
+pub use service::{
+    ClientCall, ClientNotice, ClientReply, ConsumerQueue, Disconnection, DisconnectionCause, LibrdkafkaSettings, PartitionChange,
+    PartitionStatistics, SentReply, ServiceCall, ServiceRecord, ServiceReply, StartAt,
+};
 
 /// A broker, controller, producer, consumer or admin client, implemented as a synchronous state machine that handles every input.
 pub trait Machine {

@@ -9,10 +9,10 @@ use bytes::Bytes;
 use super::{Command, ConsumedOffsets, NewRecord, SeekTo};
 use crate::config::{ConsumerConfig, ProducerConfig};
 use crate::error::ErrorCode;
-use crate::event::TransactionCall;
-use crate::ids::{LeaderEpoch, Offset, PartitionIndex};
+use crate::event::{ProducerState, TransactionCall};
+use crate::ids::{BrokerId, BrokerSet, LeaderEpoch, Offset, PartitionIndex};
 use crate::protocol::{NamedPartition, OffsetToCommit, Response};
-use crate::time::Timestamp;
+use crate::time::{Duration, Timestamp};
 
 /// A call from a service to one of its Kafka clients.
 #[derive(Clone, Debug, PartialEq)]
@@ -69,6 +69,69 @@ pub enum ClientCall {
     /// Closes the client. A consumer commits its stored offsets if auto-commit is enabled, and then leaves its group. A producer
     /// discards any unsent records.
     Close,
+    /// Applies the settings that only librdkafka has. A configured consumer also takes part in rebalances between polls, and
+    /// fetches the partitions that its group assigns only after [`ClientCall::StartConsuming`]. This call has no reply.
+    Configure(Box<LibrdkafkaSettings>),
+    /// Waits for a `shutdown` fault, which then no longer stops the process. This call does not belong to any client.
+    AwaitShutdown,
+    /// Like [`ClientCall::Send`], but holds the record until [`ClientCall::SetPartition`] gives it a partition.
+    SendUnpartitioned {
+        topic: String,
+        record: NewRecord,
+    },
+    /// Gives a partition to the oldest record of the topic that is waiting for one. This call has no reply.
+    SetPartition(String, PartitionIndex),
+    /// Fails a producer's queued records, its in-flight records, or both. Their sends receive [`ClientReply::Purged`].
+    Purge {
+        queued: bool,
+        in_flight: bool,
+    },
+    /// Starts to fetch the given partitions without affecting the consumer's group membership.
+    StartConsuming(Vec<(NamedPartition, StartAt)>),
+    /// Stops fetching the given partitions without affecting the consumer's group membership.
+    StopConsuming(Vec<NamedPartition>),
+    /// Moves the position in an assigned partition.
+    SeekStart(NamedPartition, StartAt),
+    /// Returns a partition's records only to polls of that partition's queue.
+    SplitQueue(NamedPartition),
+    /// Like [`ClientCall::Poll`], but polls the given queue.
+    PollQueue(ConsumerQueue),
+    /// Ends the pending poll of a queue, if any. That poll receives no reply.
+    CancelPoll(ConsumerQueue),
+    /// Requests a [`ClientNotice::QueueNonEmpty`] each time that the queue stops being empty.
+    WatchQueue(ConsumerQueue),
+    /// Revokes a consumer's partitions through its rebalance listener, commits if auto-commit is enabled, and leaves the group. The
+    /// service must keep polling until the reply arrives.
+    Leave,
+}
+
+/// The queue of a partition that was split off with [`ClientCall::SplitQueue`], or `None` for the consumer's main queue.
+pub type ConsumerQueue = Option<NamedPartition>;
+
+/// The position from which a consumer reads a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StartAt {
+    /// The group's committed offset, or the result of `auto.offset.reset` if there is none.
+    Committed,
+    Position(SeekTo),
+    /// The given number of offsets before the end of the log.
+    Tail(u64),
+}
+
+/// The settings of librdkafka that have no equivalent in [`ProducerConfig`] or [`ConsumerConfig`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LibrdkafkaSettings {
+    /// Whether `bootstrap.servers` is empty, in which case the client never connects.
+    pub has_no_brokers: bool,
+    /// The value of `statistics.interval.ms`, or `None` if statistics are disabled.
+    pub statistics_interval: Option<Duration>,
+    /// The value of `sticky.partitioning.linger.ms`.
+    pub sticky_linger: Duration,
+    /// The value of `topic.metadata.propagation.max.ms`, or `None` if records wait for a missing topic until they time out.
+    pub topic_propagation: Option<Duration>,
+    /// The value of `enable.partition.eof`.
+    pub reports_end: bool,
 }
 
 /// A reply from a Kafka client to a service.
@@ -78,6 +141,11 @@ pub struct ServiceReply {
     /// The `number` of the `ServiceCall` that this reply belongs to.
     pub number: u32,
     pub reply: ClientReply,
+}
+
+impl ServiceReply {
+    /// The `number` of a [`ClientReply::Notice`], which belongs to no call.
+    pub const NOTICE: u32 = u32::MAX;
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -97,6 +165,68 @@ pub enum ClientReply {
     Group(ConsumedOffsets),
     /// The result of an admin operation, and the underlying protocol responses.
     Answered(Option<ErrorCode>, Vec<Response>),
+    /// Wraps a [`ClientReply::Sent`] or a [`ClientReply::Record`] whose timestamp the leader assigned. Only a client that has
+    /// received [`ClientCall::Configure`] uses this wrapper.
+    LogAppendTime(Box<ClientReply>),
+    /// A send was purged. A record that was in flight may still be stored.
+    Purged {
+        was_in_flight: bool,
+    },
+    /// A poll has reached the end of a partition, which is at the given offset.
+    EndOfPartition(NamedPartition, Offset),
+    Notice(Box<ClientNotice>),
+}
+
+/// A change that a client reports without being asked.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ClientNotice {
+    Disconnected(Disconnection),
+    /// A producer has new metadata for a topic. The result holds the leader of each partition, or the error with which sends fail.
+    Topic(String, Result<Vec<Option<BrokerId>>, ErrorCode>),
+    /// A transactional producer has changed its state. An error state comes with its cause.
+    Transaction(ProducerState, Option<ErrorCode>),
+    QueueNonEmpty(ConsumerQueue),
+    /// A consumer is no longer a member of its group. The next poll will revoke its partitions.
+    AssignmentLost,
+    /// The statistics interval has elapsed. The list holds a consumer's assigned partitions, and is empty for other clients.
+    Statistics(Vec<PartitionStatistics>),
+}
+
+/// The end of a connection to a broker, or the failure of an attempt to connect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Disconnection {
+    pub broker: BrokerId,
+    /// Whether the connection is the separate connection to the group coordinator.
+    pub is_coordinator: bool,
+    pub cause: DisconnectionCause,
+    /// The brokers whose connections have failed since a connection was last established.
+    pub down: BrokerSet,
+}
+
+/// The reason for a [`Disconnection`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DisconnectionCause {
+    /// An established connection was closed.
+    Closed,
+    /// The connection failed before its first response.
+    Refused,
+    /// The client closed the connection because a request timed out.
+    TimedOut,
+}
+
+/// The state of one of a consumer's assigned partitions.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PartitionStatistics {
+    pub partition: NamedPartition,
+    pub leader: Option<BrokerId>,
+    /// The log start offset and the high watermark in the last Fetch response.
+    pub watermarks: Option<(Offset, Offset)>,
+    /// The offset that is stored for the next commit.
+    pub stored: Option<Offset>,
+    /// The last offset that this consumer committed or fetched from the coordinator.
+    pub committed: Option<Offset>,
+    /// The number of records that have been fetched but not yet polled.
+    pub buffered: u64,
 }
 
 /// The result of sending a record.

@@ -142,6 +142,9 @@ facts! {
         [534] RecordsFetched { partition: TopicPartition, from: Offset, to: Offset, client: Arc<String> }
             Received "fetches {offsets} of {partition}" (offsets = records(*from, to.previous().unwrap_or(*from)))
             beat(false)
+        /// A dependency of a service, such as a fake database, executed a request from the service `by`.
+        [545] DependencyCalled { by: Arc<String> }
+            Received "executes a request from {by}"
     }
 }
 

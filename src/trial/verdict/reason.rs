@@ -92,6 +92,8 @@ failure_kinds! {
     NoLeader "no-leader",
     /// The last values of a topic's keys differ from the expected values.
     WrongValues "wrong-values",
+    /// The final state of a service's dependency, such as a fake database, failed the test's check.
+    WrongState "wrong-state",
     /// A write or a record waited longer than the test allows.
     TooSlow "too-slow",
     /// The application under test exited with an error, timed out or was interrupted.

@@ -88,6 +88,10 @@ impl Activity {
                 self.fetched_records += to.0.saturating_sub(from.0);
                 self.note_record(Some(process));
             }
+            Fact::Client(ClientFact::DependencyCalled { .. }) => {
+                self.active.insert(process);
+                self.connected.insert(process);
+            }
             Fact::Client(ClientFact::Subscribed { group, .. })
             | Fact::Group(GroupFact::MemberJoined { group, .. } | GroupFact::OffsetCommitted { group, .. })
                 if !self.groups.contains(group.as_str()) =>

@@ -51,7 +51,7 @@ impl KafkaConsumer {
         }
     }
 
-    fn seek(&mut self, which: Option<&NamedPartition>, to: SeekTo, cx: &mut Context<'_>) {
+    pub(super) fn seek(&mut self, which: Option<&NamedPartition>, to: SeekTo, cx: &mut Context<'_>) {
         let numbers = match which {
             Some(named) => self.find(std::slice::from_ref(named), cx),
             None => self.numbers_of(|_| true),

@@ -161,8 +161,8 @@ impl KafkaConsumer {
             if self.notices.is_some() {
                 // A user program's consumer commits its stored offsets instead of its positions, and skips offsets that are already
                 // committed.
-                let stored = assigned.stored.filter(|stored| !stored.is_committed);
-                let position = |stored: StoredOffset| PositionToCommit {
+                let stored = assigned.stored.as_ref().filter(|stored| !stored.is_committed);
+                let position = |stored: &StoredOffset| PositionToCommit {
                     number: *number,
                     offset: stored.offset,
                     leader_epoch: stored.leader_epoch,
@@ -182,8 +182,9 @@ impl KafkaConsumer {
     /// Returns the offsets that a user program has stored but not yet committed.
     pub(in crate::client) fn stored(&self) -> Vec<OffsetToCommit> {
         let stored = |assigned: &AssignedPartition| {
-            let StoredOffset { offset, leader_epoch, .. } = assigned.stored.filter(|stored| !stored.is_committed)?;
-            Some(OffsetToCommit { partition: self.name_of(assigned)?, offset, leader_epoch, metadata: String::new() })
+            let StoredOffset { offset, leader_epoch, metadata, .. } =
+                assigned.stored.clone().filter(|stored| !stored.is_committed)?;
+            Some(OffsetToCommit { partition: self.name_of(assigned)?, offset, leader_epoch, metadata })
         };
         self.assigned.values().filter_map(stored).collect()
     }
@@ -194,11 +195,16 @@ impl KafkaConsumer {
 
     /// Stores offsets for the next commit, ignoring partitions that are not assigned to the consumer.
     pub(in crate::client) fn store(&mut self, offsets: &[OffsetToCommit]) {
-        for OffsetToCommit { partition, offset, leader_epoch, .. } in offsets {
+        for OffsetToCommit { partition, offset, leader_epoch, metadata } in offsets {
             let numbers = self.numbers_of(|assigned| self.name_of(assigned).as_ref() == Some(partition));
             for number in numbers {
                 let Some(assigned) = self.assigned.get_mut(&number) else { continue };
-                assigned.stored = Some(StoredOffset { offset: *offset, leader_epoch: *leader_epoch, is_committed: false });
+                assigned.stored = Some(StoredOffset {
+                    offset: *offset,
+                    leader_epoch: *leader_epoch,
+                    metadata: metadata.clone(),
+                    is_committed: false,
+                });
             }
         }
     }
@@ -263,7 +269,8 @@ impl KafkaConsumer {
             of_commit.partition_numbers.push(number);
             of_commit.offsets.push((partition, offset));
             let partition = NamedPartition { topic: topic.to_owned(), partition: assigned.index };
-            of_commit.partitions.push(OffsetToCommit { partition, offset, leader_epoch, metadata: String::new() });
+            let metadata = assigned.stored.as_ref().map(|stored| stored.metadata.clone()).unwrap_or_default();
+            of_commit.partitions.push(OffsetToCommit { partition, offset, leader_epoch, metadata });
         }
         if of_commit.partitions.is_empty() {
             return None;
@@ -321,6 +328,8 @@ impl KafkaConsumer {
         match &group.member {
             ProtocolMember::Classic(member) => match member.state {
                 JoinState::Stable => Ok(()),
+                // A service commits in its rebalance listener, which a cooperative member calls after the group has become stable.
+                JoinState::Synced(..) if self.notices.is_some() => Ok(()),
                 JoinState::Joining | JoinState::Assigning(..) | JoinState::Syncing | JoinState::Synced(..) => {
                     Err(ErrorCode::RebalanceInProgress)
                 }
@@ -491,12 +500,16 @@ impl KafkaConsumer {
             return;
         }
         for (number, committed) in commit.partition_numbers.iter().zip(&commit.partitions) {
-            let stored = self.assigned.get_mut(number).and_then(|assigned| assigned.stored.as_mut());
-            if let Some(stored) = stored.filter(|stored| stored.offset == committed.offset) {
+            let Some(assigned) = self.assigned.get_mut(number) else { continue };
+            if code.is_none() {
+                assigned.service.committed = Some(committed.offset);
+            }
+            if let Some(stored) = assigned.stored.as_mut().filter(|stored| stored.offset == committed.offset) {
                 stored.is_committed = code.is_none();
             }
         }
-        if commit.waiter != CommitWaiter::Application {
+        let is_hidden = commit.waiter == CommitWaiter::Async && self.notices.as_ref().is_some_and(|it| it.hides_async_commits);
+        if commit.waiter != CommitWaiter::Application && !is_hidden {
             let offsets = commit.partitions.iter().map(|committed| (committed.partition.clone(), committed.offset)).collect();
             self.notify(|| ConsumerNotice::Committed(offsets, code));
         }

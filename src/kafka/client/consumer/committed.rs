@@ -8,7 +8,7 @@ use super::KafkaConsumer;
 use crate::client::backoff::Reason;
 use crate::client::connection::{ClientTimer, GroupTimer};
 use crate::client::membership::{GroupRequest, ProtocolMember};
-use crate::client::position::{FetchPosition, FetchState};
+use crate::client::position::{AssignedPartition, FetchPosition, FetchState};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::PositionReason;
@@ -18,16 +18,20 @@ use tribunal_model::protocol::{FetchedOffset, MemberEpoch, NamedPartition, Offse
 impl KafkaConsumer {
     /// Returns whether any partition needs its committed offset, in which case the consumer needs a coordinator.
     pub(super) fn needs_committed_offsets(&self) -> bool {
-        self.assigned.values().any(|assigned| assigned.state == FetchState::Committed && !assigned.is_look_up_in_flight)
+        self.assigned.values().any(AssignedPartition::needs_committed_offset)
     }
 
     pub(super) fn fetch_committed_offsets(&mut self, cx: &mut Context<'_>) {
+        // A service can unassign a partition, which commits its offset, and immediately assign it again.
+        if self.notices.is_some() && self.commits.is_waiting() {
+            return;
+        }
         let is_backing_off = self.timers.due(&ClientTimer::Group(GroupTimer::OffsetFetch)).is_some();
         let Some(group) = self.group.as_ref().filter(|group| !is_backing_off && group.reachable().is_some()) else { return };
         let mut numbers = Vec::new();
         let mut partitions = Vec::new();
         for (number, assigned) in &mut self.assigned {
-            if assigned.state != FetchState::Committed || assigned.is_look_up_in_flight {
+            if !assigned.needs_committed_offset() {
                 continue;
             }
             let Some(topic) = self.metadata.name(assigned.topic) else { continue };
@@ -96,6 +100,7 @@ impl KafkaConsumer {
             assigned.reset(Offset::ZERO, self.setup.config.auto_offset_reset, PositionReason::NoCommit, cx);
             return;
         };
+        assigned.service.committed = Some(offset);
         assigned.seek(FetchPosition { offset, offset_epoch: epoch, leader: None }, PositionReason::Committed, cx);
         if let Some((partition, epoch)) = assigned.partition.zip(epoch) {
             self.metadata.note_epoch(partition, epoch);

@@ -32,6 +32,7 @@
 //! | The consumer group protocol (KIP-848) | `consumer_protocol`, then `membership/consumer_protocol` |
 //! | Assigning and revoking partitions | `subscription`, `rebalance` |
 //! | Other consumer calls | `commands` |
+//! | The parts that only services use | `notices`, `queues`, `service_assignment` |
 //!
 //! Tests: golden scripts in `tests/machines/golden/client` (`consumer_*`, `group_*`); property tests in
 //! `tests/machines/properties/consumer.rs`.
@@ -45,8 +46,10 @@ mod consumer_protocol;
 mod coordinator;
 mod notices;
 pub(super) mod poll;
+mod queues;
 mod reading;
 mod rebalance;
+mod service_assignment;
 mod subscription;
 
 use std::collections::VecDeque;

@@ -17,7 +17,7 @@ pub(in crate::client) enum ConsumerNotice {
     Partitions(PartitionChange, Vec<NamedPartition>),
     /// An error for the named partition or topic, or for the whole consumer if there is no name.
     Failed(ErrorCode, Option<String>),
-    /// An asynchronous commit has completed.
+    /// A commit that the service does not wait for has completed.
     Committed(Vec<(NamedPartition, Offset)>, Option<ErrorCode>),
     /// The service has not polled within `max.poll.interval.ms`.
     PollOverdue,
@@ -38,6 +38,18 @@ pub(in crate::client) struct Notices {
     listener: ListenerState,
     /// The topics that have already been reported as missing.
     missing: Vec<String>,
+    /// Whether the service must start to consume each partition that the group assigns.
+    pub(in crate::client) withholds_partitions: bool,
+    /// Whether only automatic commits are reported. The `rdkafka` crate discards the result of an asynchronous commit.
+    pub(in crate::client) hides_async_commits: bool,
+    /// The value of `enable.partition.eof`.
+    pub(in crate::client) reports_end: bool,
+    /// Whether the service has exceeded `max.poll.interval.ms` and has not polled since.
+    pub(in crate::client) is_overdue: bool,
+    /// Whether the consumer has lost partitions and the service has yet to be notified.
+    pub(in crate::client) has_unreported_loss: bool,
+    /// The partitions that have separate queues.
+    pub(in crate::client) split: Vec<NamedPartition>,
 }
 
 impl Notices {
@@ -62,7 +74,10 @@ impl KafkaConsumer {
 
     pub(in crate::client) fn notify(&mut self, notice: impl FnOnce() -> ConsumerNotice) {
         if let Some(notices) = &mut self.notices {
-            notices.waiting.push_back(notice());
+            let notice = notice();
+            notices.is_overdue |= notice == ConsumerNotice::PollOverdue;
+            notices.has_unreported_loss |= matches!(notice, ConsumerNotice::Partitions(PartitionChange::Lost, _));
+            notices.waiting.push_back(notice);
         }
     }
 
@@ -83,6 +98,10 @@ impl KafkaConsumer {
                 false
             }
         }
+    }
+
+    pub(super) fn is_listener_running(&self) -> bool {
+        self.notices.as_ref().is_some_and(|notices| notices.listener == ListenerState::Called)
     }
 
     /// Resets the listener state after a revocation, so that the next revocation calls the listener again.

@@ -63,6 +63,16 @@ impl KafkaConsumer {
 
     /// Returns up to `max` buffered records to the application.
     pub(in crate::client) fn poll_records(&mut self, max: usize, cx: &mut Context<'_>) -> Vec<PolledPartition> {
+        self.poll_records_of(|_| true, max, cx)
+    }
+
+    /// Like [`KafkaConsumer::poll_records`], but returns only the records of the partitions whose local IDs match `selects`.
+    pub(super) fn poll_records_of(
+        &mut self,
+        selects: impl Fn(u32) -> bool,
+        max: usize,
+        cx: &mut Context<'_>,
+    ) -> Vec<PolledPartition> {
         let mut remaining = max;
         let mut returned = Vec::new();
         let mut damaged = Vec::new();
@@ -71,7 +81,7 @@ impl KafkaConsumer {
             let Some(number) = self.ready.pop_front() else { break };
             // Skip a partition that was unassigned or repositioned after it was queued.
             let Some(assigned) = self.assigned.get_mut(&number).filter(|assigned| assigned.buffer.is_some()) else { continue };
-            if assigned.is_paused || assigned.is_pending_revocation {
+            if assigned.is_suspended() || !selects(number) {
                 skipped.push(number);
                 continue;
             }

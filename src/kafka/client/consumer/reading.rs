@@ -141,6 +141,11 @@ impl KafkaConsumer {
             Some(code) => self.handle_refusal(wanted.number, code, fetched.current_leader, cx),
             None => {
                 assigned.refusals = 0;
+                assigned.service.watermarks = Some((fetched.log_start_offset, fetched.high_watermark));
+                let is_at_end = fetched.batches.is_empty() && fetched.preferred_read_replica.is_none();
+                if is_at_end && self.notices.as_ref().is_some_and(|notices| notices.reports_end) {
+                    assigned.service.is_end_pending |= assigned.service.end.replace(wanted.from) != Some(wanted.from);
+                }
                 // The preferred read replica expires after `metadata.max.age.ms`, so that the leader gets a chance to select a
                 // better replica (KIP-392).
                 if let Some(replica) = fetched.preferred_read_replica {

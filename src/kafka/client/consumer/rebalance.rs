@@ -81,7 +81,9 @@ impl KafkaConsumer {
         let mut taken = Vec::new();
         for named in assignment.iter().filter(|named| !owned.contains(named)) {
             let number = self.add(&named.topic, named.partition, StartFrom::Configured, cx);
-            taken.extend(self.assigned.get(&number).and_then(|assigned| assigned.partition));
+            let Some(assigned) = self.assigned.get_mut(&number) else { continue };
+            assigned.service.is_withheld = self.notices.as_ref().is_some_and(|notices| notices.withholds_partitions);
+            taken.extend(assigned.partition);
         }
         self.notify(|| ConsumerNotice::Partitions(PartitionChange::Assigned, new));
         // The rebalance listener is called after every rebalance, even if no partitions were added (KIP-429).

@@ -251,6 +251,15 @@ impl KafkaConsumer {
         leave_heartbeat.is_some_and(|leave_heartbeat| self.send_to_coordinator(leave_heartbeat, GroupRequest::Leave, timeout, cx))
     }
 
+    /// Returns whether the consumer has joined its group and has not lost its membership since.
+    pub(super) fn is_member(&self) -> bool {
+        match self.group.as_ref().map(|group| &group.member) {
+            Some(ProtocolMember::Classic(member)) => member.generation >= 0,
+            Some(ProtocolMember::Consumer(member)) => member.epoch > 0,
+            None => false,
+        }
+    }
+
     /// Revokes all partitions and leaves the group. Returns whether a response from the coordinator is expected.
     pub(in crate::client) fn unsubscribe(&mut self, cx: &mut Context<'_>) -> bool {
         if !self.is_subscribed() {
@@ -258,11 +267,7 @@ impl KafkaConsumer {
             self.remove(&numbers);
             return false;
         }
-        let is_member = match self.group.as_ref().map(|group| &group.member) {
-            Some(ProtocolMember::Classic(member)) => member.generation >= 0,
-            Some(ProtocolMember::Consumer(member)) => member.epoch > 0,
-            None => false,
-        };
+        let is_member = self.is_member();
         // If the consumer is no longer a member, its partitions are lost, because other members may already own them
         // (`ConsumerCoordinator.onLeavePrepare`).
         self.release_all(if is_member { RemovalReason::Revoked } else { RemovalReason::Lost }, cx);

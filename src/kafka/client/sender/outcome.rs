@@ -15,6 +15,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ClientFact;
 use tribunal_model::ids::{BrokerId, Offset};
 use tribunal_model::protocol::{ProduceResponse, ProducedPartition};
+use tribunal_model::time::Timestamp;
 
 impl Sender {
     pub(super) fn apply_produced(
@@ -31,7 +32,7 @@ impl Sender {
             match answer.map(|answer| answer.result) {
                 Some(Ok(base)) => {
                     self.acknowledge_sequences(*sent);
-                    self.acknowledge(key, Some(base), Some(from), cx);
+                    self.acknowledge(key, Some(base), Some(from), answer.and_then(|answer| answer.log_append_time), cx);
                 }
                 Some(Err(code)) => self.handle_refusal(key, code, answer, cx),
                 None => self.handle_refusal(key, ErrorCode::UnknownServerError, None, cx),
@@ -52,8 +53,8 @@ impl Sender {
         let acks = self.setup.config.acks;
         let Some(batch) = self.accumulator.batch(key) else { return };
         batch.note_error(code, acks);
-        // Splitting can help only if the oversized batch contains more than one record.
-        if code == ErrorCode::MessageTooLarge && batch.sends.len() > 1 {
+        // Splitting can help only if the oversized batch contains more than one record. librdkafka never splits a batch.
+        if code == ErrorCode::MessageTooLarge && batch.sends.len() > 1 && !self.is_librdkafka {
             self.split(key, cx);
         } else {
             self.retry_or_give_up(key, code, cx);
@@ -120,15 +121,35 @@ impl Sender {
         self.update_delivery_timer();
     }
 
+    /// Fails all batches that are in flight, or all batches that are not (librdkafka's `rd_kafka_purge`).
+    pub(in crate::client) fn purge(&mut self, in_flight: bool, cx: &mut Context<'_>) {
+        for key in self.accumulator.unfinished() {
+            let Some(batch) = self.accumulator.batch(key).filter(|batch| batch.is_in_flight == in_flight) else { continue };
+            let queue = batch.queue;
+            if in_flight {
+                batch.note_no_response(ErrorCode::OperationNotAttempted);
+            }
+            self.give_up(key, ErrorCode::OperationNotAttempted, RetryRefusal::Expired, cx);
+            self.update_readiness(queue, cx);
+        }
+    }
+
     /// Acknowledges all sends in a batch. Every successful send completes through this method.
-    pub(super) fn acknowledge(&mut self, key: BatchKey, base: Option<Offset>, by: Option<BrokerId>, cx: &mut Context<'_>) {
+    pub(super) fn acknowledge(
+        &mut self,
+        key: BatchKey,
+        base: Option<Offset>,
+        by: Option<BrokerId>,
+        log_append_time: Option<Timestamp>,
+        cx: &mut Context<'_>,
+    ) {
         let Some(batch) = self.finish(key) else { return };
         let acks = self.setup.config.acks;
         for (nth, sent) in (0..).zip(&batch.sends) {
             let offset = base.map(|base| base.plus(nth));
             let (partition, send, digest) = (batch.partition, sent.send, sent.digest);
             cx.emit(ClientFact::SendAcknowledged { partition, send, acks, offset, by, digest });
-            self.note_completion(Completion { send, partition: Some(partition.partition), result: Ok(offset) });
+            self.note_completion(Completion { send, partition: Some(partition.partition), result: Ok(offset), log_append_time });
         }
     }
 
@@ -146,7 +167,12 @@ impl Sender {
             } else {
                 cx.emit(ClientFact::SendFailed { partition, send, digest, code });
             }
-            self.note_completion(Completion { send, partition: Some(partition.partition), result: Err(code) });
+            self.note_completion(Completion {
+                send,
+                partition: Some(partition.partition),
+                result: Err(code),
+                log_append_time: None,
+            });
         }
         self.fail_transaction(code, batch.producer.is_some(), cx);
     }

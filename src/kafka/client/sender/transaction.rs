@@ -43,6 +43,11 @@ impl Sender {
         self.transactions.as_ref().map(|transactions| transactions.manager.state())
     }
 
+    /// Returns the error that has failed the current transaction or the producer, if any.
+    pub(in crate::client) fn transaction_error(&self) -> Option<ErrorCode> {
+        self.transactions.as_ref()?.manager.standing_error().map(|(code, _)| code)
+    }
+
     /// Returns whether the application is blocked on a transactional call.
     pub(in crate::client) fn is_call_awaited(&self) -> bool {
         self.transactions.as_ref().is_some_and(|transactions| transactions.awaited.is_some())
@@ -208,10 +213,12 @@ impl Sender {
             }
             TransactionRequest::CommitOffsets => {
                 let ConsumedOffsets { group, epoch, member, instance, partitions } = manager.offsets().cloned().unwrap_or_default();
-                TxnOffsetCommitRequest { transaction, group, epoch, member, instance, adds_own_partitions: false, partitions }
-                    .into()
+                let adds_own_partitions = self.uses_old_versions();
+                TxnOffsetCommitRequest { transaction, group, epoch, member, instance, adds_own_partitions, partitions }.into()
             }
-            TransactionRequest::End { is_commit } => EndTxnRequest { transaction, is_commit, keeps_epoch: false }.into(),
+            TransactionRequest::End { is_commit } => {
+                EndTxnRequest { transaction, is_commit, keeps_epoch: self.uses_old_versions() }.into()
+            }
         }
     }
 

@@ -1,21 +1,24 @@
 //! A consumer that belongs to a service (a user program in the simulation). Each poll by the service returns at most one record,
 //! and commits use the offsets that the service has stored.
 //!
-//! Between polls, heartbeats and commits continue but a rebalance makes no progress. This behavior matches librdkafka, where
-//! background threads send those requests and callbacks run only during a poll.
-//!
-//! Kafka differs: librdkafka joins the group without waiting for a poll.
+//! As in librdkafka, background threads send heartbeats and commits and join the group, whereas callbacks run only during a poll. A
+//! rebalance therefore waits for a poll only if the member must revoke partitions.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::reply;
+use super::{notify, reply};
 use crate::client::assignor::assign;
 use crate::client::consumer::commits::CommitId;
 use crate::client::consumer::commits::CommitWaiter;
 use crate::client::consumer::poll::PolledPartition;
 use crate::client::consumer::{ConsumerNotice, KafkaConsumer, Notices};
 use crate::client::setup::ConsumerSetup;
-use tribunal_model::context::{ClientCall, ClientReply, ConsumerCommand, Context, Input, SeekTo, ServiceRecord};
+use tribunal_model::config::{GroupProtocol, TimestampType};
+use tribunal_model::context::{
+    ClientCall, ClientNotice, ClientReply, ConsumerCommand, ConsumerQueue, Context, Input, LibrdkafkaSettings, PartitionStatistics,
+    SeekTo, ServiceRecord,
+};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::Offset;
 use tribunal_model::protocol::{NamedPartition, OffsetToCommit};
@@ -30,14 +33,46 @@ struct AwaitedCommit {
     offsets: Vec<(NamedPartition, Offset)>,
 }
 
+/// A commit that is waiting for the metadata of its topics.
+#[derive(Clone, Debug)]
+struct QueuedCommit {
+    /// The ID of the user program's commit call, or `None` if the commit is asynchronous.
+    number: Option<u32>,
+    offsets: Vec<OffsetToCommit>,
+}
+
+/// The progress of a consumer that is leaving its group.
+#[derive(Clone, Debug)]
+struct Departure {
+    stage: DepartureStage,
+    /// The IDs of the calls that are waiting for the consumer to leave.
+    calls: Vec<u32>,
+    /// The topics that the service has subscribed to in the meantime.
+    next_topics: Option<Vec<String>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum DepartureStage {
+    Revoking,
+    Committing,
+    /// The request to leave the group has been sent.
+    Leaving,
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct ServiceConsumer {
     client: u8,
     kafka: KafkaConsumer,
-    /// The ID of the poll call that is waiting for a reply.
-    poll: Option<u32>,
+    /// The settings from [`ClientCall::Configure`], if the service has made that call.
+    settings: Option<LibrdkafkaSettings>,
+    /// The poll calls that are waiting for a reply, with at most one for each queue.
+    polls: Vec<(ConsumerQueue, u32)>,
+    /// The queues for which the service wants notices, and whether each queue was empty after the last step.
+    watched: Vec<(ConsumerQueue, bool)>,
+    queued_commits: VecDeque<QueuedCommit>,
     /// The synchronous commits that the service is waiting for.
     commits: Vec<AwaitedCommit>,
+    departure: Option<Departure>,
     /// The ID of the pending close call.
     closing: Option<u32>,
 }
@@ -46,9 +81,33 @@ impl ServiceConsumer {
     pub(super) fn new(setup: Arc<ConsumerSetup>, client: u8) -> Self {
         let mut kafka = KafkaConsumer::new(setup, assign).into_client(client);
         kafka.keeps_values = true;
-        kafka.is_application_busy = true;
         kafka.notices = Some(Box::new(Notices::default()));
-        Self { client, kafka, poll: None, commits: Vec::new(), closing: None }
+        Self {
+            client,
+            kafka,
+            settings: None,
+            polls: Vec::new(),
+            watched: Vec::new(),
+            queued_commits: VecDeque::new(),
+            commits: Vec::new(),
+            departure: None,
+            closing: None,
+        }
+    }
+
+    fn notices(&mut self) -> &mut Notices {
+        self.kafka.notices.get_or_insert_default()
+    }
+
+    pub(super) fn configure(&mut self, settings: &LibrdkafkaSettings) {
+        self.settings = Some(*settings);
+        self.notices().withholds_partitions = true;
+        self.notices().reports_end = settings.reports_end;
+        self.notices().hides_async_commits = true;
+    }
+
+    pub(super) fn statistics(&self) -> Vec<PartitionStatistics> {
+        self.kafka.statistics()
     }
 
     pub(super) fn handle_call(&mut self, number: u32, call: ClientCall, cx: &mut Context<'_>) {
@@ -58,6 +117,12 @@ impl ServiceConsumer {
             ClientCall::Unsubscribe => {
                 self.kafka.unsubscribe(cx);
             }
+            ClientCall::Leave => {
+                let begun = Departure { stage: DepartureStage::Revoking, calls: Vec::new(), next_topics: None };
+                let departure = self.departure.get_or_insert(begun);
+                departure.next_topics = None;
+                return departure.calls.push(number);
+            }
             ClientCall::Assign(partitions) => {
                 let names = partitions.iter().map(|(named, _)| named.clone()).collect();
                 self.kafka.handle_command(ConsumerCommand::Assign(names), cx);
@@ -65,21 +130,27 @@ impl ServiceConsumer {
                     to.into_iter().for_each(|to| self.seek(named.clone(), to, cx));
                 }
             }
+            ClientCall::StartConsuming(partitions) => {
+                partitions.iter().for_each(|(named, start)| self.kafka.start_consuming(named, *start, cx));
+            }
+            ClientCall::StopConsuming(partitions) => self.kafka.stop_consuming(&partitions, cx),
             ClientCall::Seek(partition, to) => self.seek(partition, to, cx),
+            ClientCall::SeekStart(partition, start) => self.kafka.seek_start(&partition, start, cx),
             ClientCall::Pause(partitions) => self.kafka.handle_command(ConsumerCommand::Pause(partitions), cx),
             ClientCall::Resume(partitions) => self.kafka.handle_command(ConsumerCommand::Resume(partitions), cx),
-            ClientCall::Poll => {
-                self.poll = Some(number);
-                self.kafka.is_application_busy = false;
-                self.kafka.end_poll_interval();
-                return;
+            ClientCall::Poll => return self.begin_poll(None, number),
+            ClientCall::PollQueue(queue) => return self.begin_poll(queue, number),
+            ClientCall::CancelPoll(queue) => self.polls.retain(|(polled, _)| *polled != queue),
+            ClientCall::SplitQueue(partition) => self.notices().split.push(partition),
+            ClientCall::WatchQueue(queue) => {
+                self.watched.retain(|(watched, _)| *watched != queue);
+                let is_empty = self.kafka.is_queue_empty(&queue);
+                self.watched.push((queue, is_empty));
             }
-            ClientCall::ListenerReturned => {
-                self.kafka.notices.iter_mut().for_each(|notices| notices.listener_returned());
-            }
+            ClientCall::ListenerReturned => self.notices().listener_returned(),
             ClientCall::Store(offsets) => self.kafka.store(&offsets),
-            ClientCall::Commit(offsets) => return self.commit(number, offsets, cx),
-            ClientCall::CommitAsync(offsets) => self.commit_async(offsets, cx),
+            ClientCall::Commit(offsets) => return self.queue_commit(Some(number), offsets),
+            ClientCall::CommitAsync(offsets) => self.queue_commit(None, offsets),
             ClientCall::GroupMetadata => {
                 let group = self.kafka.consumed_offsets();
                 return reply(self.client, number, ClientReply::Group(group), cx);
@@ -87,15 +158,24 @@ impl ServiceConsumer {
             ClientCall::Close => return self.close(number, cx),
             _ => code = Some(ErrorCode::InvalidRequest),
         }
-        reply(self.client, number, ClientReply::Done(code), cx);
+        // The number 0 means that the service discards the reply.
+        if number != 0 {
+            reply(self.client, number, ClientReply::Done(code), cx);
+        }
     }
 
     fn subscribe(&mut self, mut topics: Vec<String>, cx: &mut Context<'_>) {
+        if let Some(departure) = &mut self.departure {
+            departure.next_topics = Some(topics);
+            return;
+        }
         if topics.iter().any(|topic| topic.starts_with('^')) {
-            // If the subscription contains a pattern, convert each literal topic name to a pattern that matches only that name.
-            let escaped = |name: &str| format!("^{}$", name.replace('.', "\\."));
-            let parts = topics.iter().map(|topic| if topic.starts_with('^') { topic.clone() } else { escaped(topic) });
-            self.kafka.subscribe_to_pattern(parts.collect::<Vec<_>>().join("|"), cx);
+            // librdkafka needs a pattern to match only the start of a name. Under the consumer protocol, the coordinator evaluates the
+            // pattern, which must then match the whole name.
+            let rest = if self.kafka.setup.config.group_protocol == GroupProtocol::Classic { ".*" } else { "" };
+            // Convert each literal topic name to a pattern that matches only that name.
+            let part = |topic: &String| if topic.starts_with('^') { format!("({topic}){rest}") } else { topic.replace('.', "\\.") };
+            self.kafka.subscribe_to_pattern(topics.iter().map(part).collect::<Vec<_>>().join("|"), cx);
         } else {
             topics.dedup();
             self.kafka.subscribe(topics, cx);
@@ -107,53 +187,78 @@ impl ServiceConsumer {
         self.kafka.handle_command(ConsumerCommand::Seek(Some(partition), to), cx);
     }
 
-    fn commit(&mut self, number: u32, offsets: Option<Vec<OffsetToCommit>>, cx: &mut Context<'_>) {
-        let offsets = offsets.unwrap_or_else(|| self.kafka.stored());
-        let named: Vec<_> = offsets.iter().map(|offset| (offset.partition.clone(), offset.offset)).collect();
-        // librdkafka returns `_NO_OFFSET` if there is nothing to commit.
-        let committed = if offsets.is_empty() {
-            Err(ErrorCode::OffsetNotAvailable)
-        } else {
-            self.kafka.commit_offsets(offsets, CommitWaiter::Application, cx)
-        };
-        match committed {
-            Ok(commit) => self.commits.push(AwaitedCommit { commit, number, offsets: named }),
-            Err(code) => reply(self.client, number, ClientReply::Committed(named, Some(code)), cx),
-        }
+    fn begin_poll(&mut self, queue: ConsumerQueue, number: u32) {
+        self.polls.retain(|(polled, _)| *polled != queue);
+        self.polls.push((queue, number));
+        self.notices().is_overdue = false;
+        self.kafka.end_poll_interval();
     }
 
-    fn commit_async(&mut self, offsets: Option<Vec<OffsetToCommit>>, cx: &mut Context<'_>) {
-        let offsets = offsets.unwrap_or_else(|| self.kafka.stored());
-        let named: Vec<_> = offsets.iter().map(|offset| (offset.partition.clone(), offset.offset)).collect();
-        if !offsets.is_empty()
-            && let Err(code) = self.kafka.commit_offsets(offsets, CommitWaiter::Async, cx)
+    fn queue_commit(&mut self, number: Option<u32>, offsets: Option<Vec<OffsetToCommit>>) {
+        self.queued_commits.push_back(QueuedCommit { number, offsets: offsets.unwrap_or_else(|| self.kafka.stored()) });
+    }
+
+    /// Starts the queued commits in order, as long as their topics are known.
+    fn start_commits(&mut self, cx: &mut Context<'_>) {
+        while let Some(QueuedCommit { number, offsets }) =
+            self.queued_commits.pop_front_if(|commit| self.kafka.knows_topics(&commit.offsets))
         {
-            self.kafka.notify(|| ConsumerNotice::Committed(named, Some(code)));
+            let named: Vec<_> = offsets.iter().map(|offset| (offset.partition.clone(), offset.offset)).collect();
+            let waiter = if number.is_some() { CommitWaiter::Application } else { CommitWaiter::Async };
+            // librdkafka returns `_NO_OFFSET` if there is nothing to commit.
+            let started = if offsets.is_empty() {
+                Err(ErrorCode::OffsetNotAvailable)
+            } else {
+                self.kafka.commit_offsets(offsets, waiter, cx)
+            };
+            match (started, number) {
+                (Ok(commit), Some(number)) => self.commits.push(AwaitedCommit { commit, number, offsets: named }),
+                (Ok(_), None) => {}
+                (Err(code), Some(number)) => reply(self.client, number, ClientReply::Committed(named, Some(code)), cx),
+                (Err(_), None) if self.notices().hides_async_commits => {}
+                (Err(code), None) => self.kafka.notify(|| ConsumerNotice::Committed(named, Some(code))),
+            }
         }
     }
 
     fn close(&mut self, number: u32, cx: &mut Context<'_>) {
         self.closing = Some(number);
-        self.poll = None;
+        self.polls.clear();
         if self.kafka.auto_commits() {
             self.kafka.commit_positions(CommitWaiter::Async, cx);
         }
     }
 
-    /// Ends the current poll and starts the `max.poll.interval.ms` timer.
-    fn become_busy(&mut self, cx: &mut Context<'_>) {
-        self.poll = None;
-        self.kafka.is_application_busy = true;
-        self.kafka.start_poll_interval(cx);
-    }
-
-    /// Advances the pending poll and commits, and sends any requests that are due. Returns whether the consumer has closed.
+    /// Advances the group protocol, the pending polls and the commits, and sends any requests that are due. Returns whether the
+    /// consumer has closed.
     pub(super) fn make_progress(&mut self, cx: &mut Context<'_>) -> bool {
-        if let Some(number) = self.poll
-            && let Some(polled) = self.poll_once(cx)
-        {
-            self.become_busy(cx);
-            reply(self.client, number, polled, cx);
+        self.start_commits(cx);
+        self.continue_departure(cx);
+        // A member that has exceeded `max.poll.interval.ms` rejoins only when the service polls again.
+        let is_overdue = self.notices().is_overdue;
+        if !is_overdue && self.departure.is_none() && self.closing.is_none() {
+            self.kafka.poll_group(cx);
+        }
+        if std::mem::take(&mut self.notices().has_unreported_loss) && self.settings.is_some() {
+            notify(self.client, ClientNotice::AssignmentLost, cx);
+        }
+        for (queue, number) in std::mem::take(&mut self.polls) {
+            match self.poll_once(&queue, cx) {
+                Some(polled) => reply(self.client, number, polled, cx),
+                None => self.polls.push((queue, number)),
+            }
+        }
+        if self.polls.is_empty() && !is_overdue && self.kafka.has_partitions() {
+            self.kafka.start_poll_interval(cx);
+        }
+        for (queue, was_empty) in &mut self.watched {
+            let is_empty = self.kafka.is_queue_empty(queue);
+            if std::mem::replace(was_empty, is_empty) && !is_empty {
+                notify(self.client, ClientNotice::QueueNonEmpty(queue.clone()), cx);
+            }
+        }
+        if self.settings.is_some_and(|settings| settings.has_no_brokers) {
+            return self.closing.is_some();
         }
         self.kafka.auto_commit(cx);
         self.kafka.send_group(cx);
@@ -167,10 +272,10 @@ impl ServiceConsumer {
     }
 
     /// Returns the next poll result, giving assignment changes and errors priority over records.
-    fn poll_once(&mut self, cx: &mut Context<'_>) -> Option<ClientReply> {
-        self.kafka.handle_deferred_response(cx);
-        self.kafka.poll_group(cx);
-        if let Some(notice) = self.kafka.next_notice() {
+    fn poll_once(&mut self, queue: &ConsumerQueue, cx: &mut Context<'_>) -> Option<ClientReply> {
+        if queue.is_none()
+            && let Some(notice) = self.kafka.next_notice()
+        {
             return Some(match notice {
                 ConsumerNotice::Partitions(change, partitions) => ClientReply::Partitions(change, partitions),
                 ConsumerNotice::Failed(code, what) => ClientReply::Failed(code, what),
@@ -178,7 +283,32 @@ impl ServiceConsumer {
                 ConsumerNotice::PollOverdue => ClientReply::PollOverdue,
             });
         }
-        self.kafka.poll_records(1, cx).into_iter().next().and_then(record)
+        if let Some((partition, offset)) = self.kafka.poll_end(queue) {
+            return Some(ClientReply::EndOfPartition(partition, offset));
+        }
+        // A consumer that is leaving returns no more records, because it may already have committed for the last time.
+        let (record, timestamp_type) = self.departure.is_none().then(|| record(self.kafka.poll_queue(queue, cx)?))??;
+        let is_wrapped = timestamp_type == TimestampType::LogAppendTime && self.settings.is_some();
+        Some(if is_wrapped { ClientReply::LogAppendTime(Box::new(record)) } else { record })
+    }
+
+    /// Advances a [`ClientCall::Leave`] as far as possible.
+    fn continue_departure(&mut self, cx: &mut Context<'_>) {
+        let Some(departure) = &mut self.departure else { return };
+        if departure.stage == DepartureStage::Revoking && self.kafka.may_leave() {
+            if self.kafka.auto_commits() {
+                self.kafka.commit_positions(CommitWaiter::AutoCommit, cx);
+            }
+            departure.stage = DepartureStage::Committing;
+        }
+        if departure.stage == DepartureStage::Committing && !self.kafka.has_unanswered_commits() {
+            self.kafka.unsubscribe(cx);
+            departure.stage = DepartureStage::Leaving;
+        }
+        let has_left = |departure: &mut Departure| departure.stage == DepartureStage::Leaving && !self.kafka.is_leaving();
+        let Some(Departure { calls, next_topics, .. }) = self.departure.take_if(has_left) else { return };
+        calls.into_iter().for_each(|number| reply(self.client, number, ClientReply::Done(None), cx));
+        next_topics.into_iter().for_each(|topics| self.subscribe(topics, cx));
     }
 
     /// Leaves the group if the consumer is closing and its last commit has completed. Returns whether the consumer has closed.
@@ -208,9 +338,9 @@ impl ServiceConsumer {
 }
 
 /// Converts the single record returned by a poll into a reply.
-fn record(PolledPartition { topic, poll, bodies, .. }: PolledPartition) -> Option<ClientReply> {
+fn record(PolledPartition { topic, poll, bodies, .. }: PolledPartition) -> Option<(ClientReply, TimestampType)> {
     let (record, body) = (poll.records.first()?, bodies.into_iter().next()?);
-    Some(ClientReply::Record(Box::new(ServiceRecord {
+    let record = ServiceRecord {
         partition: NamedPartition { topic, partition: poll.partition.partition },
         offset: record.offset,
         leader_epoch: record.leader_epoch,
@@ -218,5 +348,6 @@ fn record(PolledPartition { topic, poll, bodies, .. }: PolledPartition) -> Optio
         key: record.key.clone(),
         value: body.value,
         headers: body.headers,
-    })))
+    };
+    Some((ClientReply::Record(Box::new(record)), body.timestamp_type))
 }

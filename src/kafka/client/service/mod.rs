@@ -5,12 +5,13 @@
 //! the replies are its outputs. If the process crashes, the clients, the program and any replies from the current step are lost.
 //! Each client has separate connections, so that no request waits behind another client's long poll.
 //!
-//! Invariant: each call receives at most one reply, and only in the process incarnation that made the call.
+//! Invariant: each call to a client receives at most one reply, and only in the process incarnation that made the call.
 //!
 //! Tests: complete services, with and without faults, in `rdkafka/tests/services`.
 
 mod consumer;
 mod producer;
+mod topic;
 
 use std::sync::Arc;
 
@@ -19,8 +20,10 @@ use super::setup::{ConsumerSetup, ProducerSetup, StartFrom};
 use crate::client::application::ApplicationSetup;
 use consumer::ServiceConsumer;
 use producer::ServiceProducer;
-use tribunal_model::config::{ConsumerConfig, ProducerConfig, Variants};
-use tribunal_model::context::{ClientCall, ClientReply, Command, Context, Input, Machine, Message, ServiceCall, ServiceReply};
+use tribunal_model::config::{ConsumerConfig, ProducerConfig, TransactionRules, Variants};
+use tribunal_model::context::{
+    ClientCall, ClientNotice, ClientReply, Command, Context, Input, LibrdkafkaSettings, Machine, Message, ServiceCall, ServiceReply,
+};
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerId, ProcessId};
 use tribunal_model::time::{Duration, Instant};
@@ -53,6 +56,17 @@ enum ServiceClient {
 pub struct Service {
     setup: Arc<ServiceSetup>,
     clients: Vec<Option<Box<ServiceClient>>>,
+    /// The timers of the clients that report statistics.
+    statistics: Vec<StatisticsTimer>,
+    /// The ID of the call that is waiting for a shutdown request.
+    shutdown: Option<u32>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct StatisticsTimer {
+    client: u8,
+    interval: Duration,
+    due: Instant,
 }
 
 /// Sends the reply to a service's call.
@@ -60,10 +74,15 @@ fn reply(client: u8, number: u32, reply: ClientReply, cx: &mut Context<'_>) {
     cx.hand_over(ServiceReply { client, number, reply });
 }
 
+/// Sends a notice to a service.
+pub(super) fn notify(client: u8, notice: ClientNotice, cx: &mut Context<'_>) {
+    reply(client, ServiceReply::NOTICE, ClientReply::Notice(Box::new(notice)), cx);
+}
+
 impl Service {
     #[must_use]
     pub fn new(setup: Arc<ServiceSetup>) -> Self {
-        Self { setup, clients: Vec::new() }
+        Self { setup, clients: Vec::new(), statistics: Vec::new(), shutdown: None }
     }
 
     fn open(&mut self, number: u8, client: ServiceClient) {
@@ -78,7 +97,12 @@ impl Service {
 
     fn producer(&self, number: u8, name: String, config: ProducerConfig) -> ServiceClient {
         let ServiceSetup { process, bootstrap, variants, .. } = &*self.setup;
-        let (process, bootstrap, variants) = (*process, bootstrap.clone(), *variants);
+        let (process, bootstrap, mut variants) = (*process, bootstrap.clone(), *variants);
+        // librdkafka does not implement transaction version 2 (KIP-890). It adds partitions to a transaction itself and keeps its
+        // epoch, so a delayed write can end up in its next transaction.
+        if variants.transactions == TransactionRules::Version2 {
+            variants.transactions = TransactionRules::Verification;
+        }
         let (topic, partition, transactions) = (String::new(), None, None);
         let setup = ProducerSetup { process, name, bootstrap, config, topic, partition, transactions, variants };
         ServiceClient::Producer(Box::new(ServiceProducer::new(Arc::new(setup), number)))
@@ -119,6 +143,11 @@ impl Service {
             ClientCall::OpenProducer(name, config) => self.producer(number, name, *config),
             ClientCall::OpenConsumer(name, config) => self.consumer(number, name, *config),
             ClientCall::OpenAdmin(name) => self.admin(number, name),
+            ClientCall::AwaitShutdown => {
+                self.shutdown = Some(call_number);
+                return;
+            }
+            ClientCall::Configure(settings) => return self.configure(number, &settings, cx),
             call => {
                 let client = self.clients.get_mut(usize::from(number)).and_then(Option::as_mut);
                 match client.map(|client| &mut **client) {
@@ -136,6 +165,29 @@ impl Service {
             }
         };
         self.open(number, opened);
+    }
+
+    fn configure(&mut self, number: u8, settings: &LibrdkafkaSettings, cx: &Context<'_>) {
+        match self.clients.get_mut(usize::from(number)).and_then(Option::as_deref_mut) {
+            Some(ServiceClient::Producer(producer)) => producer.configure(settings),
+            Some(ServiceClient::Consumer(consumer)) => consumer.configure(settings),
+            Some(ServiceClient::Admin(..)) | None => {}
+        }
+        let timer = |interval| StatisticsTimer { client: number, interval, due: cx.mono().plus(interval) };
+        self.statistics.extend(settings.statistics_interval.map(timer));
+    }
+
+    fn report_statistics(&mut self, cx: &mut Context<'_>) {
+        let clients = &self.clients;
+        self.statistics.retain_mut(|timer| {
+            let Some(client) = clients.get(usize::from(timer.client)).and_then(Option::as_deref) else { return false };
+            if timer.due <= cx.mono() {
+                timer.due = cx.mono().plus(timer.interval);
+                let partitions = if let ServiceClient::Consumer(consumer) = client { consumer.statistics() } else { Vec::new() };
+                notify(timer.client, ClientNotice::Statistics(partitions), cx);
+            }
+            true
+        });
     }
 
     /// Forwards an input to the client specified by `only`, or to all clients if `only` is `None`.
@@ -180,10 +232,17 @@ impl Machine for Service {
                 let only = purpose(&message).and_then(Purpose::service_client);
                 self.pass_on(&Input::Message(message), only, cx);
             }
-            Input::Deadline => self.pass_on(&Input::Deadline, None, cx),
+            Input::Deadline => {
+                self.pass_on(&Input::Deadline, None, cx);
+                self.report_statistics(cx);
+            }
             Input::Heartbeat(_) => unreachable!("a client has no disk"),
             Input::Command(Command::Service(call)) => self.handle_call(*call, cx),
-            Input::Command(Command::ShutDown) => return cx.exit(),
+            Input::Command(Command::ShutDown) => match self.shutdown {
+                Some(number) => reply(0, number, ClientReply::Done(None), cx),
+                // No user program is running in this process.
+                None => return cx.exit(),
+            },
             Input::Command(command) => unreachable!("scenario validation never sends {command:?} to a service"),
         }
         self.make_progress(cx);
@@ -195,7 +254,8 @@ impl Machine for Service {
             ServiceClient::Consumer(consumer) => consumer.next_deadline(),
             ServiceClient::Admin(admin, _) => admin.next_deadline(),
         };
-        self.clients.iter().flatten().filter_map(|client| deadline(client)).min()
+        let statistics = self.statistics.iter().map(|timer| timer.due);
+        self.clients.iter().flatten().filter_map(|client| deadline(client)).chain(statistics).min()
     }
 }
 

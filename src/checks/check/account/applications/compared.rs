@@ -13,6 +13,17 @@ const NAMED: usize = 3;
 /// The latest value for each key.
 pub type Contents = BTreeMap<Vec<u8>, Vec<u8>>;
 
+/// A committed record in a topic.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StoredRecord {
+    pub partition: u32,
+    pub offset: u64,
+    pub key: Option<Vec<u8>>,
+    /// The record's value, or `None` for a tombstone.
+    pub value: Option<Vec<u8>>,
+}
+
 /// The result of comparing an input topic with an output topic. Each list holds record names in send order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Compared {
@@ -103,6 +114,20 @@ impl Applications {
             }
         }
         contents
+    }
+
+    /// Returns the records that are visible to consumers of a topic, ordered by partition and offset.
+    #[must_use]
+    pub fn stored_records(&self, names: &Names, topic: &str) -> Vec<StoredRecord> {
+        let stored = |partition: TopicPartition| {
+            self.stored_at(partition).map(move |(offset, sent)| StoredRecord {
+                partition: partition.partition.0,
+                offset: offset.0,
+                key: sent.key().map(<[u8]>::to_vec),
+                value: sent.record.value.as_deref().map(<[u8]>::to_vec),
+            })
+        };
+        self.partitions_of(names, topic).flat_map(stored).collect()
     }
 
     /// Returns the number of records in a topic that have no key.

@@ -234,7 +234,7 @@ impl Applications {
         self.stored_at(partition).map(|(_, sent)| sent)
     }
 
-    fn stored_at(&self, partition: TopicPartition) -> impl Iterator<Item = (Offset, &SentContent)> {
+    pub(super) fn stored_at(&self, partition: TopicPartition) -> impl Iterator<Item = (Offset, &SentContent)> {
         let state = self.checks.state();
         visible(&self.checks, partition, Offset::ZERO..state.committed_end(partition)).filter_map(move |offset| {
             Some((offset, self.history()?.get(partition.topic, state.committed(partition, offset)?.digest)?))

@@ -23,7 +23,7 @@ use tribunal_model::event::{
 use tribunal_model::ids::{Offset, ProcessId, TopicId, TopicPartition};
 use tribunal_model::time::Instant;
 
-pub use compared::{Compared, Contents, Mismatch, TopicRecords};
+pub use compared::{Compared, Contents, Mismatch, StoredRecord, TopicRecords};
 pub use findings::{Complaint, Findings, NamedRecord};
 use reading::Reading;
 

@@ -1,0 +1,281 @@
+//! Simulates another system that a service calls, such as a database.
+//!
+//! A dependency is a simulated process with a piece of state that the test defines. The state survives all crashes, including the
+//! dependency's own. A request travels to the dependency, executes atomically, and its response travels back, so the scenario's
+//! faults can delay or interrupt either direction.
+
+use std::any::{Any, TypeId, type_name};
+use std::fmt;
+use std::ops::ControlFlow;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Arc, Mutex};
+
+use super::program::text_of;
+use super::shared::{Here, Running, locked, terminate_task};
+use super::{Ending, StoredRecord};
+use crate::check::account::applications::Applications;
+use crate::ids::{Incarnation, ProcessId};
+use crate::scenario::Scenario;
+use crate::trial::verdict::{FailureReason, Verdict};
+use crate::{Duration, FailureKind};
+
+/// The time that a request or a response travels if no fault delays it.
+const LATENCY: Duration = Duration::from_millis(1);
+/// The time after which a lost message is resent, which is the minimum retransmission timeout of TCP on Linux.
+const RETRANSMISSION: Duration = Duration::from_millis(200);
+/// The name of the check that reports a wrong state.
+const STATE: &str = "state";
+
+/// A `Mutex<T>` with the state of a dependency.
+type State = Arc<dyn Any + Send + Sync>;
+type StateCheck = Arc<dyn Fn(&State, &Topics<'_>) -> Option<String> + Send + Sync>;
+
+/// A service's handle to a dependency whose state has the type `T`. Clones refer to the same dependency.
+///
+/// | fault | effect on a request |
+/// |---|---|
+/// | `crash` of the dependency | The request fails with a [`DependencyError`]. |
+/// | `pause` of the dependency, `cut`, `loss` | The request waits until it gets through. Use `tokio::time::timeout` to limit the wait. |
+/// | `delay` | The request or its response takes longer. |
+pub struct Dependency<T> {
+    process: ProcessId,
+    state: Arc<Mutex<T>>,
+}
+
+impl<T> Clone for Dependency<T> {
+    fn clone(&self) -> Self {
+        Self { process: self.process, state: Arc::clone(&self.state) }
+    }
+}
+
+impl<T> fmt::Debug for Dependency<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Dependency").field("process", &self.process).finish_non_exhaustive()
+    }
+}
+
+/// The reason why a request to a [`Dependency`] failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum DependencyError {
+    /// The dependency is down, and has not executed the request.
+    #[error("the dependency refused the connection")]
+    Refused,
+    /// The dependency crashed during the request, which it may or may not have executed.
+    #[error("the connection to the dependency was lost")]
+    ConnectionLost,
+}
+
+/// The progress of a request.
+enum Stage<F, R> {
+    Sending(F),
+    Arrived(F),
+    Responding(R),
+    Returned(R),
+}
+
+/// A request and the incarnation of the dependency that accepted its connection.
+struct Request<F, R> {
+    stage: Stage<F, R>,
+    connected_to: Option<Incarnation>,
+}
+
+impl<T> Dependency<T> {
+    /// Sends a request that calls `execute` with the dependency's state, and returns its result.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the dependency is down or crashes during the request.
+    ///
+    /// # Panics
+    ///
+    /// Panics if called outside a service.
+    pub async fn call<R>(&self, execute: impl FnOnce(&mut T) -> R) -> Result<R, DependencyError> {
+        let mut request = Request { stage: Stage::Sending(execute), connected_to: None };
+        loop {
+            let wait;
+            (request, wait) = match self.advance(request) {
+                ControlFlow::Continue(next) => next,
+                ControlFlow::Break(result) => return result,
+            };
+            tokio::time::sleep(std::time::Duration::from_micros(wait.0)).await;
+        }
+    }
+
+    /// Like [`Dependency::call`], but blocks. Use this method in a `spawn_blocking` closure or a rebalance callback.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the dependency is down or crashes during the request.
+    pub fn blocking_call<R>(&self, execute: impl FnOnce(&mut T) -> R) -> Result<R, DependencyError> {
+        let mut request = Request { stage: Stage::Sending(execute), connected_to: None };
+        loop {
+            let wait;
+            (request, wait) = match self.advance(request) {
+                ControlFlow::Continue(next) => next,
+                ControlFlow::Break(result) => return result,
+            };
+            super::sleep(std::time::Duration::from_micros(wait.0));
+        }
+    }
+
+    /// Performs the next step of a request. Returns the result, or the time to wait before the following step.
+    fn advance<F: FnOnce(&mut T) -> R, R>(
+        &self,
+        Request { stage, connected_to }: Request<F, R>,
+    ) -> ControlFlow<Result<R, DependencyError>, (Request<F, R>, Duration)> {
+        let running = Here::get().map(|here| here.running).filter(Running::is_alive);
+        let Some(running) = running else {
+            assert!(Here::get().is_some(), "a dependency must be called by a simulated service");
+            terminate_task();
+            return ControlFlow::Break(Err(DependencyError::ConnectionLost));
+        };
+        let (incarnation, is_paused) = running.with_world(|world, _| (world.life(self.process), world.is_paused(self.process)));
+        match (connected_to, incarnation) {
+            (None, None) => return ControlFlow::Break(Err(DependencyError::Refused)),
+            (Some(_), _) if connected_to != incarnation => return ControlFlow::Break(Err(DependencyError::ConnectionLost)),
+            _ => {}
+        }
+        let carry = |is_request: bool| {
+            running.with_world(|world, service| {
+                let (from, to) = if is_request { (service, self.process) } else { (self.process, service) };
+                world.carry_to_dependency(from, to).map(|delay| delay.plus(LATENCY))
+            })
+        };
+        let respond = |result| match carry(false) {
+            Some(time) => (Stage::Returned(result), time),
+            None => (Stage::Responding(result), RETRANSMISSION),
+        };
+        let (stage, wait) = match stage {
+            Stage::Sending(execute) => match carry(true) {
+                Some(time) => (Stage::Arrived(execute), time),
+                None => (Stage::Sending(execute), RETRANSMISSION),
+            },
+            Stage::Arrived(execute) if is_paused => (Stage::Arrived(execute), LATENCY),
+            Stage::Arrived(execute) => {
+                running.with_world(|world, _| world.note_dependency_call(self.process, &running.service().name));
+                let result = execute(&mut locked(&self.state));
+                respond(result)
+            }
+            Stage::Responding(result) => respond(result),
+            Stage::Returned(result) => return ControlFlow::Break(Ok(result)),
+        };
+        ControlFlow::Continue((Request { stage, connected_to: incarnation }, wait))
+    }
+}
+
+/// The contents of the topics at the end of a run.
+pub struct Topics<'a> {
+    applications: &'a Applications,
+    scenario: &'a Scenario,
+}
+
+impl<'a> Topics<'a> {
+    pub(super) fn new(applications: &'a Applications, scenario: &'a Scenario) -> Self {
+        Self { applications, scenario }
+    }
+
+    /// Returns the committed records of a topic, ordered by partition and offset. Aborted records are omitted.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the topic has no records and the scenario does not declare it, so that a misspelled name fails the check.
+    #[must_use]
+    pub fn records(&self, topic: &str) -> Vec<StoredRecord> {
+        let records = self.applications.stored_records(self.applications.checks().names(), topic);
+        let is_declared = self.scenario.topics.iter().any(|declared| declared.name == topic);
+        assert!(is_declared || !records.is_empty(), "there is no topic `{topic}`");
+        records
+    }
+}
+
+/// The dependencies of a test, and the checks of their state.
+#[derive(Clone, Default)]
+pub(super) struct Definitions(Vec<Definition>);
+
+#[derive(Clone)]
+struct Definition {
+    name: String,
+    state_type: TypeId,
+    initial: Arc<dyn Fn() -> State + Send + Sync>,
+    checks: Vec<StateCheck>,
+}
+
+impl fmt::Debug for Definitions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.names()).finish()
+    }
+}
+
+impl Definitions {
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|definition| definition.name.as_str())
+    }
+
+    pub(super) fn add<T: Send + 'static>(&mut self, name: &str, initial: impl Fn() -> T + Send + Sync + 'static) {
+        assert!(self.names().all(|other| other != name), "the test already has a dependency named `{name}`");
+        let initial = Arc::new(move || Arc::new(Mutex::new(initial())) as State);
+        self.0.push(Definition { name: name.to_owned(), state_type: TypeId::of::<T>(), initial, checks: Vec::new() });
+    }
+
+    pub(super) fn add_check<T: Send + 'static, R: Ending>(
+        &mut self,
+        name: &str,
+        check: impl Fn(&T, &Topics<'_>) -> R + Send + Sync + 'static,
+    ) {
+        let definition = self.0.iter_mut().find(|definition| definition.name == name && definition.state_type == TypeId::of::<T>());
+        definition.unwrap_or_else(|| missing::<T>(name)).checks.push(Arc::new(move |state, topics| {
+            check(&locked(state.downcast_ref::<Mutex<T>>().expect("the type was checked")), topics).error()
+        }));
+    }
+
+    /// Creates the state of each dependency for one run of a scenario that declares them all.
+    pub(super) fn instantiate(&self, scenario: &Scenario) -> Instances {
+        let instance = |Definition { name, initial, .. }: &Definition| {
+            let declared = scenario.services.iter().find(|service| service.setup.name == *name);
+            (name.clone(), declared.expect("the trial has added every dependency").setup.process, initial())
+        };
+        Instances(Arc::new(self.0.iter().map(instance).collect()))
+    }
+
+    /// Adds the results of the state checks to a verdict.
+    pub(super) fn evaluate(&self, instances: &Instances, topics: &Topics<'_>, verdict: &mut Verdict) {
+        for (Definition { name, checks, .. }, (.., state)) in self.0.iter().zip(instances.0.iter()) {
+            let is_unused = |failure: &&mut FailureReason| failure.kind == FailureKind::NothingTested && failure.subject == *name;
+            for failure in verdict.failures.iter_mut().filter(is_unused) {
+                let summary = format!("the dependency `{name}` executed no request, so nothing was tested");
+                *failure = FailureReason::new(failure.check, FailureKind::NothingTested, summary).about(name);
+            }
+            if checks.is_empty() {
+                verdict.not_tested.push(format!("the state of `{name}`, because the test does not call `check_state` for it"));
+            }
+            for check in checks {
+                let error = catch_unwind(AssertUnwindSafe(|| check(state, topics))).unwrap_or_else(|panic| Some(text_of(&*panic)));
+                let failure =
+                    |error| FailureReason::new(STATE, FailureKind::WrongState, format!("the state of `{name}` is wrong: {error}"));
+                verdict.failures.extend(error.map(|error| failure(error).about(name)));
+            }
+        }
+    }
+}
+
+/// The name, the process and the state of each dependency in one run.
+#[derive(Clone, Debug)]
+pub(super) struct Instances(Arc<Vec<(String, ProcessId, State)>>);
+
+// A panic cannot leave a dependency's state inconsistent unnoticed, because the panic also fails the run.
+impl std::panic::RefUnwindSafe for Instances {}
+impl std::panic::UnwindSafe for Instances {}
+
+impl Instances {
+    pub(super) fn get<T: Send + 'static>(&self, name: &str) -> Dependency<T> {
+        let found = self.0.iter().find(|(other, ..)| other == name);
+        let found =
+            found.and_then(|(_, process, state)| Some(Dependency { process: *process, state: Arc::clone(state).downcast().ok()? }));
+        found.unwrap_or_else(|| missing::<T>(name))
+    }
+}
+
+fn missing<T>(name: &str) -> ! {
+    panic!("the test has no dependency named `{name}` with the type `{}`; add it with `ServiceTrial::dependency`", type_name::<T>())
+}
