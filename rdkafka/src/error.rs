@@ -1,22 +1,68 @@
 //! Error types.
 
 use std::error::Error;
+use std::ffi::NulError;
 use std::fmt;
 
+use crate::types::RDKafkaRespErr;
 pub use crate::types::{RDKafkaConfRes, RDKafkaErrorCode};
 
 /// The result type of Kafka operations.
 pub type KafkaResult<T> = Result<T, KafkaError>;
 
-/// An error from a transactional operation. The error's methods indicate whether to retry, abort or stop.
-#[derive(Clone, PartialEq, Eq)]
-pub struct RDKafkaError {
-    code: RDKafkaErrorCode,
+/// A status code that may or may not be an error.
+pub trait IsError {
+    /// Returns whether the code is an error.
+    fn is_error(&self) -> bool;
 }
 
+impl IsError for RDKafkaRespErr {
+    fn is_error(&self) -> bool {
+        *self != Self::RD_KAFKA_RESP_ERR_NO_ERROR
+    }
+}
+
+impl IsError for RDKafkaConfRes {
+    fn is_error(&self) -> bool {
+        *self != Self::RD_KAFKA_CONF_OK
+    }
+}
+
+impl IsError for RDKafkaError {
+    fn is_error(&self) -> bool {
+        self.code != RDKafkaErrorCode::NoError
+    }
+}
+
+/// An error from a transactional operation. The error's methods indicate whether to retry, abort or stop.
+#[derive(Clone)]
+pub struct RDKafkaError {
+    code: RDKafkaErrorCode,
+    remedy: Remedy,
+}
+
+/// The action that the application must take after a transactional error.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Remedy {
+    /// The call was a mistake and had no effect.
+    None,
+    Retry,
+    Abort,
+    /// The producer must be replaced.
+    Replace,
+}
+
+impl PartialEq for RDKafkaError {
+    fn eq(&self, other: &Self) -> bool {
+        self.code == other.code
+    }
+}
+
+impl Eq for RDKafkaError {}
+
 impl RDKafkaError {
-    pub(crate) fn new(code: RDKafkaErrorCode) -> Self {
-        Self { code }
+    pub(crate) fn new(code: RDKafkaErrorCode, remedy: Remedy) -> Self {
+        Self { code, remedy }
     }
 
     /// Returns the error code.
@@ -28,40 +74,31 @@ impl RDKafkaError {
     /// Returns the name of the error code.
     #[must_use]
     pub fn name(&self) -> String {
-        format!("{:?}", self.code)
+        self.code.name()
     }
 
     /// Returns a human-readable description of the error.
     #[must_use]
     pub fn string(&self) -> String {
-        self.code.to_string()
+        self.code.message()
     }
 
     /// Returns whether the error has made the producer unusable.
     #[must_use]
     pub fn is_fatal(&self) -> bool {
-        matches!(
-            self.code,
-            RDKafkaErrorCode::Fatal
-                | RDKafkaErrorCode::Fenced
-                | RDKafkaErrorCode::ProducerFenced
-                | RDKafkaErrorCode::InvalidProducerEpoch
-                | RDKafkaErrorCode::TransactionCoordinatorFenced
-                | RDKafkaErrorCode::InvalidTransactionTimeout
-        )
+        self.remedy == Remedy::Replace
     }
 
     /// Returns whether the operation can be retried.
     #[must_use]
     pub fn is_retriable(&self) -> bool {
-        matches!(self.code, RDKafkaErrorCode::OperationTimedOut | RDKafkaErrorCode::Conflict)
+        self.remedy == Remedy::Retry
     }
 
     /// Returns whether the transaction must be aborted.
     #[must_use]
     pub fn txn_requires_abort(&self) -> bool {
-        // A call that is made in the wrong transaction state has no effect, so it does not require an abort.
-        !self.is_fatal() && !self.is_retriable() && self.code != RDKafkaErrorCode::State
+        self.remedy == Remedy::Abort
     }
 }
 
@@ -73,7 +110,7 @@ impl fmt::Debug for RDKafkaError {
 
 impl fmt::Display for RDKafkaError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.code.fmt(f)
+        f.write_str(&self.string())
     }
 }
 
@@ -135,6 +172,10 @@ kafka_errors! {
     MessageProduction(RDKafkaErrorCode) "Message production error",
     /// Metadata could not be fetched.
     MetadataFetch(RDKafkaErrorCode) "Meta data fetch error",
+    /// An operation on a mock cluster failed. A simulated client never returns this error.
+    MockCluster(RDKafkaErrorCode) "Mock cluster error",
+    /// A string contains a null byte.
+    Nul(NulError) "FFI nul error",
     /// Offsets could not be fetched.
     OffsetFetch(RDKafkaErrorCode) "Offset fetch error",
     /// A partition could not be paused or resumed.
@@ -159,14 +200,31 @@ impl fmt::Debug for KafkaError {
     }
 }
 
-impl Error for KafkaError {}
+impl Error for KafkaError {
+    fn source(&self) -> Option<&(dyn Error + 'static)> {
+        match self {
+            Self::Transaction(error) => Some(error),
+            _ => self.code().map(|code| code as &dyn Error),
+        }
+    }
+}
+
+impl From<NulError> for KafkaError {
+    fn from(error: NulError) -> Self {
+        Self::Nul(error)
+    }
+}
 
 impl KafkaError {
     /// Returns the underlying error code, if there is one.
     #[must_use]
     pub fn rdkafka_error_code(&self) -> Option<RDKafkaErrorCode> {
+        self.code().copied()
+    }
+
+    fn code(&self) -> Option<&RDKafkaErrorCode> {
         match self {
-            Self::AdminOp(code)
+            Self::MockCluster(code)
             | Self::ConsumerCommit(code)
             | Self::ConsumerQueueClose(code)
             | Self::Flush(code)
@@ -179,9 +237,12 @@ impl KafkaError {
             | Self::OffsetFetch(code)
             | Self::Rebalance(code)
             | Self::SetPartitionOffset(code)
-            | Self::StoreOffset(code) => Some(*code),
-            Self::Transaction(error) => Some(error.code()),
-            Self::AdminOpCreation(_)
+            | Self::StoreOffset(code) => Some(code),
+            Self::Transaction(error) => Some(&error.code),
+            // `rdkafka` does not return the code of an admin error here.
+            Self::AdminOp(_)
+            | Self::Nul(_)
+            | Self::AdminOpCreation(_)
             | Self::Canceled
             | Self::ClientConfig(..)
             | Self::ClientCreation(_)

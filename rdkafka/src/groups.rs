@@ -1,13 +1,15 @@
 //! Descriptions of consumer groups, as reported by their coordinators.
 
 use tribunal::event::GroupId;
-use tribunal::protocol::Response;
+use tribunal::protocol::{NamedPartition, Response};
 
 /// Information about a member of a consumer group.
 #[derive(Clone, Debug)]
 pub struct GroupMemberInfo {
     id: String,
     client_id: String,
+    metadata: Vec<u8>,
+    assignment: Vec<u8>,
 }
 
 impl GroupMemberInfo {
@@ -28,6 +30,35 @@ impl GroupMemberInfo {
     pub fn client_host(&self) -> &str {
         ""
     }
+
+    /// Returns the member's subscription in version 0 of Kafka's consumer protocol.
+    #[must_use]
+    pub fn metadata(&self) -> Option<&[u8]> {
+        Some(&self.metadata)
+    }
+
+    /// Returns the member's assignment in version 0 of Kafka's consumer protocol.
+    #[must_use]
+    pub fn assignment(&self) -> Option<&[u8]> {
+        Some(&self.assignment)
+    }
+}
+
+/// Encodes a subscription or an assignment: a version, an array of topics, and null user data. In an assignment, each topic is
+/// followed by its partitions.
+fn encode(topics: &[(&str, Option<&[NamedPartition]>)]) -> Vec<u8> {
+    let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX).to_be_bytes();
+    let mut bytes = [&[0, 0], &count(topics.len())[..]].concat();
+    for (topic, partitions) in topics {
+        bytes.extend(u16::try_from(topic.len()).unwrap_or(u16::MAX).to_be_bytes());
+        bytes.extend(topic.as_bytes());
+        if let Some(partitions) = partitions {
+            bytes.extend(count(partitions.len()));
+            bytes.extend(partitions.iter().flat_map(|named| named.partition.0.to_be_bytes()));
+        }
+    }
+    bytes.extend((-1_i32).to_be_bytes());
+    bytes
 }
 
 /// Information about a consumer group.
@@ -99,10 +130,19 @@ impl GroupList {
             _ => None,
         });
         let Some(group) = described.filter_map(|(_, group)| group.as_ref().ok()).next_back() else { return };
-        let members = group
-            .members
-            .iter()
-            .map(|member| GroupMemberInfo { id: member.member.to_string(), client_id: member.client.to_string() });
+        let members = group.members.iter().map(|member| {
+            let mut assigned = member.assignment.clone();
+            assigned.sort();
+            let by_topic = assigned.chunk_by(|one, other| one.topic == other.topic);
+            GroupMemberInfo {
+                id: member.member.to_string(),
+                client_id: member.client.to_string(),
+                metadata: encode(&member.topics.iter().map(|topic| (topic.as_str(), None)).collect::<Vec<_>>()),
+                assignment: encode(
+                    &by_topic.filter_map(|chunk| Some((chunk.first()?.topic.as_str(), Some(chunk)))).collect::<Vec<_>>(),
+                ),
+            }
+        });
         self.0.push(GroupInfo {
             name: name.to_string(),
             state: format!("{:?}", group.state),

@@ -1,20 +1,18 @@
 //! A drop-in replacement for the [`rdkafka`](https://docs.rs/rdkafka/0.40) crate, for testing services against a simulated cluster.
 //!
 //! With the `simulation` feature, the clients belong to the application that is running inside the simulation (see
-//! [`tribunal::service`](fn@tribunal::service)). Without the feature, this crate re-exports `rdkafka`. To use the crate, change one
-//! dependency in `Cargo.toml` and enable the feature for tests:
+//! [`tribunal::service`](fn@tribunal::service)). Without the feature, this crate re-exports `rdkafka`. A test normally does not
+//! depend on this crate directly. Instead, it replaces `rdkafka` for all of its dependencies with one of the packages in the `patch`
+//! directory:
 //!
 //! ```toml
-//! [dependencies]
-//! rdkafka = { package = "tribunal-rdkafka", version = "0.1" }
-//!
-//! [dev-dependencies]
-//! rdkafka = { package = "tribunal-rdkafka", version = "0.1", features = ["simulation"] }
-//! tribunal = { version = "0.1", features = ["service"] }
+//! [patch.crates-io]
+//! rdkafka = { path = "../../tribunal/rdkafka/patch/0.40" }
 //! ```
 //!
-//! The defaults, configuration keys, error codes and partitioner match librdkafka. The simulation does not support `mocking`,
-//! statistics, SASL, custom partitioners, `split_partition_queue`, or functions that expose librdkafka pointers.
+//! The simulated clients are a model of librdkafka, and do not contain the library itself. The tests in `tests/conformance` run on
+//! both the model and the library. The book's page "The simulated `rdkafka` crate" lists the known differences and the parts of the
+//! API that are missing.
 
 #![allow(
     clippy::disallowed_types,
@@ -29,6 +27,8 @@ pub use rdkafka::*;
 #[cfg(feature = "simulation")]
 pub mod admin;
 #[cfg(feature = "simulation")]
+pub mod bindings;
+#[cfg(feature = "simulation")]
 pub mod client;
 #[cfg(feature = "simulation")]
 pub mod config;
@@ -39,13 +39,13 @@ pub mod error;
 #[cfg(feature = "simulation")]
 pub mod groups;
 #[cfg(feature = "simulation")]
-mod keys;
-#[cfg(feature = "simulation")]
 pub mod message;
 #[cfg(feature = "simulation")]
 pub mod metadata;
 #[cfg(feature = "simulation")]
 pub mod producer;
+#[cfg(feature = "simulation")]
+pub mod statistics;
 #[cfg(feature = "simulation")]
 pub mod topic_partition_list;
 #[cfg(feature = "simulation")]
@@ -58,6 +58,7 @@ pub use crate::{
     client::ClientContext,
     config::ClientConfig,
     message::{Message, Timestamp},
+    statistics::Statistics,
     topic_partition_list::{Offset, TopicPartitionList},
     util::IntoOpaque,
 };

@@ -4,12 +4,13 @@ use std::marker::PhantomData;
 use std::str;
 use std::time::SystemTime;
 
-use tribunal::context::ServiceRecord;
+use tribunal::context::{NewRecord, ServiceRecord};
+use tribunal::protocol::OffsetToCommit;
 
 use crate::error::KafkaError;
 
 /// A record's timestamp, in milliseconds since the Unix epoch.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Eq, PartialEq, PartialOrd, Ord)]
 pub enum Timestamp {
     /// The record has no timestamp.
     NotAvailable,
@@ -50,7 +51,7 @@ impl From<SystemTime> for Timestamp {
 }
 
 /// A record header.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Header<'a, V> {
     /// The header's key, which does not have to be unique.
     pub key: &'a str,
@@ -170,8 +171,8 @@ impl OwnedHeaders {
         &self.0
     }
 
-    pub(crate) fn into_record(self) -> Vec<(String, Option<bytes::Bytes>)> {
-        self.0.0.into_iter().map(|(key, value)| (key, value.map(Into::into))).collect()
+    pub(crate) fn to_record(&self) -> Vec<(String, Option<bytes::Bytes>)> {
+        self.0.0.iter().map(|(key, value)| (key.clone(), value.clone().map(Into::into))).collect()
     }
 }
 
@@ -228,12 +229,13 @@ pub struct BorrowedMessage<'a> {
     message: OwnedMessage,
     headers: Option<BorrowedHeaders>,
     /// The record's leader epoch, which is committed together with the offset.
-    pub(crate) leader_epoch: Option<tribunal::ids::LeaderEpoch>,
+    leader_epoch: Option<tribunal::ids::LeaderEpoch>,
     owner: PhantomData<&'a ()>,
 }
 
 impl BorrowedMessage<'_> {
-    pub(crate) fn of(record: ServiceRecord) -> Self {
+    /// Converts a consumed record. `is_appended` is true if the leader assigned its timestamp.
+    pub(crate) fn of(record: ServiceRecord, is_appended: bool) -> Self {
         let ServiceRecord { partition, offset, leader_epoch, timestamp, key, value, headers } = record;
         let headers =
             headers.into_iter().map(|(key, value)| (String::from_utf8_lossy(&key).into_owned(), value.map(|value| value.to_vec())));
@@ -242,13 +244,27 @@ impl BorrowedMessage<'_> {
             value.map(|value| value.to_vec()),
             key.map(|key| key.to_vec()),
             partition.topic,
-            if timestamp.0 < 0 { Timestamp::NotAvailable } else { Timestamp::CreateTime(timestamp.0) },
+            match timestamp.0 {
+                ..0 => Timestamp::NotAvailable,
+                millis if is_appended => Timestamp::LogAppendTime(millis),
+                millis => Timestamp::CreateTime(millis),
+            },
             crate::client::index(partition.partition),
             i64::try_from(offset.0).unwrap_or(i64::MAX),
             None,
         );
         let headers = (!headers.is_empty()).then_some(BorrowedHeaders(headers));
         Self { message, headers, leader_epoch: Some(leader_epoch), owner: PhantomData }
+    }
+
+    /// Returns the offset to commit for this record, which is the record's offset plus one.
+    pub(crate) fn next_offset(&self) -> OffsetToCommit {
+        OffsetToCommit {
+            partition: crate::topic_partition_list::named(self.topic(), self.partition()),
+            offset: tribunal::Offset(u64::try_from(self.offset() + 1).unwrap_or(0)),
+            leader_epoch: self.leader_epoch,
+            metadata: String::new(),
+        }
     }
 
     /// Wraps a produced record for its delivery report.
@@ -334,6 +350,13 @@ impl OwnedMessage {
         headers: Option<OwnedHeaders>,
     ) -> Self {
         Self { payload, key, topic, timestamp, partition, offset, headers }
+    }
+
+    /// Converts a produced record for its delivery report.
+    pub(crate) fn of(topic: String, record: NewRecord, timestamp: Timestamp, partition: i32, offset: i64) -> Self {
+        let headers: Vec<_> = record.headers.into_iter().map(|(key, value)| (key, value.map(Into::into))).collect();
+        let headers = (!headers.is_empty()).then_some(OwnedHeaders(BorrowedHeaders(headers)));
+        Self::new(record.value.map(Into::into), record.key.map(Into::into), topic, timestamp, partition, offset, headers)
     }
 
     /// Removes the headers from the record and returns them.

@@ -3,7 +3,7 @@
 use tribunal::protocol::{MetadataResponse, Response};
 
 use crate::client::index;
-use crate::error::RDKafkaErrorCode;
+use crate::types::{RDKafkaErrorCode, RDKafkaRespErr};
 
 /// The metadata of a broker.
 #[derive(Clone, Debug)]
@@ -39,7 +39,7 @@ pub struct MetadataPartition {
     leader: i32,
     replicas: Vec<i32>,
     isr: Vec<i32>,
-    error: Option<RDKafkaErrorCode>,
+    error: Option<RDKafkaRespErr>,
 }
 
 impl MetadataPartition {
@@ -57,7 +57,7 @@ impl MetadataPartition {
 
     /// Returns the partition-level error, if any.
     #[must_use]
-    pub fn error(&self) -> Option<RDKafkaErrorCode> {
+    pub fn error(&self) -> Option<RDKafkaRespErr> {
         self.error
     }
 
@@ -79,7 +79,7 @@ impl MetadataPartition {
 pub struct MetadataTopic {
     name: String,
     partitions: Vec<MetadataPartition>,
-    error: Option<RDKafkaErrorCode>,
+    error: Option<RDKafkaRespErr>,
 }
 
 impl MetadataTopic {
@@ -97,7 +97,7 @@ impl MetadataTopic {
 
     /// Returns the topic-level error, if any.
     #[must_use]
-    pub fn error(&self) -> Option<RDKafkaErrorCode> {
+    pub fn error(&self) -> Option<RDKafkaRespErr> {
         self.error
     }
 }
@@ -116,7 +116,7 @@ impl Metadata {
         let brokers = brokers.iter().map(|broker| MetadataBroker { id: id(broker), host: format!("b{}", broker.0) });
         let topics = topics.iter().map(|topic| MetadataTopic {
             name: topic.name.clone(),
-            error: topic.error.map(RDKafkaErrorCode::of),
+            error: topic.error.map(|code| RDKafkaErrorCode::of(code).constant()),
             partitions: topic
                 .partitions
                 .iter()
@@ -125,17 +125,11 @@ impl Metadata {
                     leader: partition.leader.map_or(-1, id),
                     replicas: partition.replicas.iter().copied().map(id).collect(),
                     isr: partition.isr.iter().map(id).collect(),
-                    error: partition.error.map(RDKafkaErrorCode::of),
+                    error: partition.error.map(|code| RDKafkaErrorCode::of(code).constant()),
                 })
                 .collect(),
         });
         Some(Self { brokers: brokers.collect(), topics: topics.collect() })
-    }
-
-    /// Builds the metadata that is reported for an unknown topic.
-    pub(crate) fn without(topic: &str) -> Self {
-        let error = Some(RDKafkaErrorCode::UnknownTopicOrPartition);
-        Self { brokers: Vec::new(), topics: vec![MetadataTopic { name: topic.to_owned(), partitions: Vec::new(), error }] }
     }
 
     /// Returns the ID of the broker that provided the metadata.

@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 use std::fmt;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI32, AtomicI64, Ordering};
 
-use tribunal::context::SeekTo;
+use tribunal::context::{SeekTo, StartAt};
 use tribunal::ids::PartitionIndex;
 use tribunal::protocol::{NamedPartition, OffsetToCommit};
 
@@ -61,25 +61,31 @@ impl Offset {
         }
     }
 
-    /// Returns the position that a simulated consumer should seek to, or `None` to use the configured starting position.
-    pub(crate) fn seek(self) -> Option<SeekTo> {
+    /// Returns the position from which a simulated consumer reads, or `None` if the offset is invalid.
+    pub(crate) fn start(self) -> Option<StartAt> {
         match self {
-            Self::Beginning => Some(SeekTo::Beginning),
-            Self::End | Self::OffsetTail(_) => Some(SeekTo::End),
-            Self::Offset(offset) => u64::try_from(offset).ok().map(|offset| SeekTo::Offset(tribunal::Offset(offset))),
-            Self::Stored | Self::Invalid => None,
+            Self::Beginning => Some(StartAt::Position(SeekTo::Beginning)),
+            Self::End => Some(StartAt::Position(SeekTo::End)),
+            Self::OffsetTail(count) => u64::try_from(count).ok().filter(|count| *count > 0).map(StartAt::Tail),
+            Self::Offset(offset) => {
+                u64::try_from(offset).ok().map(|offset| StartAt::Position(SeekTo::Offset(tribunal::Offset(offset))))
+            }
+            Self::Stored => Some(StartAt::Committed),
+            Self::Invalid => None,
         }
     }
 }
 
+/// The fields of a list entry. The API allows changes through a shared reference to the list, so the fields have interior mutability.
 #[derive(Debug)]
 struct Element {
     topic: String,
     partition: i32,
-    /// The offset in librdkafka's representation. The field is atomic because the API allows changes through a shared reference to
-    /// the list.
+    /// The offset in librdkafka's representation.
     offset: AtomicI64,
-    metadata: OnceLock<String>,
+    /// The number of the partition's error code.
+    error: AtomicI32,
+    metadata: Versions,
 }
 
 impl Clone for Element {
@@ -88,8 +94,22 @@ impl Clone for Element {
             topic: self.topic.clone(),
             partition: self.partition,
             offset: AtomicI64::new(self.offset.load(Ordering::Relaxed)),
-            metadata: self.metadata.clone(),
+            error: AtomicI32::new(self.error.load(Ordering::Relaxed)),
+            metadata: Versions { text: self.metadata.last().text.clone(), next: OnceLock::new() },
         }
+    }
+}
+
+/// The values that a string has had. Earlier values are kept, because they may still be borrowed.
+#[derive(Debug, Default)]
+struct Versions {
+    text: String,
+    next: OnceLock<Box<Versions>>,
+}
+
+impl Versions {
+    fn last(&self) -> &Self {
+        std::iter::successors(Some(self), |version| version.next.get().map(|next| &**next)).last().unwrap_or(self)
     }
 }
 
@@ -104,13 +124,19 @@ impl TopicPartitionListElem<'_> {
         &self.0.topic
     }
 
-    /// Returns this partition's error. A simulated client never sets per-partition errors, because the whole call fails with the
-    /// first error.
+    /// Returns the result of the last operation on this partition.
     ///
     /// # Errors
-    /// This method never fails in the simulation.
+    /// Returns the partition's error, if it has one.
     pub fn error(&self) -> KafkaResult<()> {
-        Ok(())
+        match RDKafkaErrorCode::from_number(self.0.error.load(Ordering::Relaxed)) {
+            RDKafkaErrorCode::NoError => Ok(()),
+            code => Err(KafkaError::OffsetFetch(code)),
+        }
+    }
+
+    pub(crate) fn set_error(&mut self, code: Option<RDKafkaErrorCode>) {
+        self.0.error.store(code.map_or(0, |code| code as i32), Ordering::Relaxed);
     }
 
     /// Returns the partition index.
@@ -138,13 +164,15 @@ impl TopicPartitionListElem<'_> {
     /// Returns the metadata string that is committed with the offset.
     #[must_use]
     pub fn metadata(&self) -> &str {
-        self.0.metadata.get().map_or("", String::as_str)
+        &self.0.metadata.last().text
     }
 
-    /// Sets the commit metadata. Only the first call has an effect.
+    /// Sets the commit metadata.
     pub fn set_metadata<M: AsRef<str>>(&mut self, metadata: M) {
-        // Later values are ignored, because the first value may still be borrowed.
-        let _ = self.0.metadata.set(metadata.as_ref().to_owned());
+        let last = self.0.metadata.last();
+        if last.text != metadata.as_ref() {
+            last.next.get_or_init(|| Box::new(Versions { text: metadata.as_ref().to_owned(), next: OnceLock::new() }));
+        }
     }
 }
 
@@ -157,7 +185,9 @@ impl PartialEq for TopicPartitionListElem<'_> {
 
 impl fmt::Debug for TopicPartitionListElem<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}: offset={:?}", self.topic(), self.partition(), self.offset())
+        let mut fields = f.debug_struct("TopicPartitionListElem");
+        fields.field("topic", &self.topic()).field("partition", &self.partition()).field("offset", &self.offset());
+        fields.field("metadata", &self.metadata()).field("error", &self.error()).finish()
     }
 }
 
@@ -206,7 +236,13 @@ impl TopicPartitionList {
 
     fn push(&mut self, topic: &str, partition: i32, raw: i64) -> TopicPartitionListElem<'_> {
         let offset = AtomicI64::new(raw);
-        self.0.push(Element { topic: topic.to_owned(), partition, offset, metadata: OnceLock::new() });
+        self.0.push(Element {
+            topic: topic.to_owned(),
+            partition,
+            offset,
+            error: AtomicI32::new(0),
+            metadata: Versions::default(),
+        });
         TopicPartitionListElem(self.0.last().expect("an element was just added"))
     }
 
@@ -327,7 +363,6 @@ impl FromIterator<(String, i32, Offset)> for TopicPartitionList {
 
 impl fmt::Debug for TopicPartitionList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("TPL ")?;
         f.debug_list().entries(self.elements()).finish()
     }
 }

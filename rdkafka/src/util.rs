@@ -1,7 +1,33 @@
 //! Timeouts and async runtime support.
 
 use std::future::Future;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use tribunal::service::client::monotonic_clock;
+
+/// Locks a mutex, even if a task was terminated while it held the lock.
+pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The time on the service's monotonic clock at which a blocking call ends, or `None` if it never times out.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Deadline(Option<tribunal::Instant>);
+
+impl Deadline {
+    pub(crate) fn after(timeout: Option<tribunal::Duration>) -> Self {
+        Self(timeout.map(|timeout| monotonic_clock().unwrap_or_default().plus(timeout)))
+    }
+
+    pub(crate) fn remaining(self) -> Option<tribunal::Duration> {
+        self.0.map(|at| at.0.saturating_sub(monotonic_clock().unwrap_or(at).0)).map(tribunal::Duration)
+    }
+
+    pub(crate) fn has_passed(self) -> bool {
+        self.remaining() == Some(tribunal::Duration::ZERO)
+    }
+}
 
 /// Returns the librdkafka version that the simulated clients emulate.
 #[must_use]
@@ -24,6 +50,17 @@ impl Timeout {
         match self {
             Self::After(time) => Some(tribunal::Duration(u64::try_from(time.as_micros()).unwrap_or(u64::MAX))),
             Self::Never => None,
+        }
+    }
+}
+
+impl std::ops::SubAssign for Timeout {
+    /// Subtracts a timeout. A timeout that never expires stays unchanged.
+    fn sub_assign(&mut self, other: Self) {
+        match (self, other) {
+            (Self::After(time), Self::After(other)) => *time -= other,
+            (Self::Never, Self::After(_)) => {}
+            (_, Self::Never) => panic!("cannot subtract `Timeout::Never`"),
         }
     }
 }
@@ -74,6 +111,9 @@ pub trait AsyncRuntime: Send + Sync + 'static {
 
 /// The runtime that clients use by default.
 pub type DefaultRuntime = TokioRuntime;
+
+/// The runtime of `rdkafka`'s `naive-runtime` feature. A simulated service always runs on tokio.
+pub type NaiveRuntime = TokioRuntime;
 
 /// The Tokio runtime, which simulated services run on.
 pub struct TokioRuntime;

@@ -15,9 +15,13 @@ use crate::types::RDKafkaRespErr;
 use crate::util::Timeout;
 
 pub mod base_consumer;
+mod inbox;
+mod poll;
+mod state;
 pub mod stream_consumer;
 
 pub use self::base_consumer::BaseConsumer;
+pub(crate) use self::state::ConsumerState;
 pub use self::stream_consumer::{MessageStream, StreamConsumer};
 use crate::error::KafkaError;
 
@@ -32,29 +36,57 @@ pub enum Rebalance<'a> {
     Error(KafkaError),
 }
 
+impl<'a> Rebalance<'a> {
+    fn of(what: RDKafkaRespErr, list: &'a TopicPartitionList) -> Self {
+        match what {
+            RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS => Self::Assign(list),
+            RDKafkaRespErr::RD_KAFKA_RESP_ERR__REVOKE_PARTITIONS => Self::Revoke(list),
+            error => Self::Error(KafkaError::Rebalance(error.into())),
+        }
+    }
+}
+
 /// The consumer's callbacks, which are invoked during polls.
 pub trait ConsumerContext: ClientContext + Sized {
     /// Handles a rebalance. The default implementation calls `pre_rebalance`, updates the assignment, and then calls
-    /// `post_rebalance`.
+    /// `post_rebalance`. Any other implementation must also update the assignment, or the consumer receives no records.
+    #[cfg(not(feature = "api-0-36"))]
     fn rebalance(&self, base_consumer: &BaseConsumer<Self>, err: RDKafkaRespErr, tpl: &mut TopicPartitionList) {
-        let rebalance = match err {
-            RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS => Rebalance::Assign(tpl),
-            RDKafkaRespErr::RD_KAFKA_RESP_ERR__REVOKE_PARTITIONS => Rebalance::Revoke(tpl),
-        };
+        let rebalance = Rebalance::of(err, tpl);
         self.pre_rebalance(base_consumer, &rebalance);
-        base_consumer.follow(err, tpl);
+        base_consumer.state.follow(err, tpl);
         self.post_rebalance(base_consumer, &rebalance);
     }
 
     /// Called before the assignment changes. Offsets committed here take effect before the partitions are revoked.
+    #[cfg(not(feature = "api-0-36"))]
     fn pre_rebalance(&self, base_consumer: &BaseConsumer<Self>, rebalance: &Rebalance<'_>) {
         let _ = (base_consumer, rebalance);
     }
 
     /// Called after the assignment has changed.
+    #[cfg(not(feature = "api-0-36"))]
     fn post_rebalance(&self, base_consumer: &BaseConsumer<Self>, rebalance: &Rebalance<'_>) {
         let _ = (base_consumer, rebalance);
     }
+
+    /// Handles a rebalance. The default implementation calls `pre_rebalance`, updates the assignment, and then calls
+    /// `post_rebalance`.
+    #[cfg(feature = "api-0-36")]
+    fn rebalance(&self, native_client: &crate::client::NativeClient, err: RDKafkaRespErr, tpl: &mut TopicPartitionList) {
+        let rebalance = Rebalance::of(err, tpl);
+        self.pre_rebalance(&rebalance);
+        native_client.consumer.iter().for_each(|state| state.follow(err, tpl));
+        self.post_rebalance(&rebalance);
+    }
+
+    /// Called before the assignment changes.
+    #[cfg(feature = "api-0-36")]
+    fn pre_rebalance(&self, _: &Rebalance<'_>) {}
+
+    /// Called after the assignment has changed.
+    #[cfg(feature = "api-0-36")]
+    fn post_rebalance(&self, _: &Rebalance<'_>) {}
 
     /// Called when an asynchronous commit completes.
     fn commit_callback(&self, result: KafkaResult<()>, offsets: &TopicPartitionList) {
@@ -90,7 +122,7 @@ pub struct ConsumerGroupMetadata(pub(crate) ConsumedOffsets);
 /// The rebalance protocol that a consumer group uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RebalanceProtocol {
-    /// The consumer does not belong to a group.
+    /// The consumer has not joined a group yet.
     None,
     /// Members revoke all their partitions in every rebalance.
     Eager,
@@ -118,10 +150,10 @@ where
     /// Subscribes to the given topics as a member of the consumer group.
     fn subscribe(&self, topics: &[&str]) -> KafkaResult<()>;
 
-    /// Unsubscribes from all topics and leaves the group.
+    /// Unsubscribes from all topics. The next poll revokes the partitions, after which the consumer leaves the group.
     fn unsubscribe(&self);
 
-    /// Manually assigns the given partitions to the consumer.
+    /// Sets the partitions that the consumer fetches, without affecting its group membership.
     fn assign(&self, assignment: &TopicPartitionList) -> KafkaResult<()>;
 
     /// Clears the current assignment.
@@ -158,7 +190,7 @@ where
     /// Stores the given record's offset plus one, to be included in the next commit.
     fn store_offset_from_message(&self, message: &BorrowedMessage<'_>) -> KafkaResult<()>;
 
-    /// Stores the given offsets for the next commit.
+    /// Stores the given offsets for the next commit. This method requires `enable.auto.offset.store=false`.
     fn store_offsets(&self, tpl: &TopicPartitionList) -> KafkaResult<()>;
 
     /// Returns the subscribed topics.

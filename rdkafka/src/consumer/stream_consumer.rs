@@ -3,10 +3,12 @@
 use std::marker::PhantomData;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 
 use futures_core::Stream;
+use tribunal::context::ConsumerQueue;
 
+use super::base_consumer::PartitionQueue;
 use super::{
     BaseConsumer, CommitMode, Consumer, ConsumerContext, ConsumerGroupMetadata, DefaultConsumerContext, RebalanceProtocol,
 };
@@ -18,13 +20,58 @@ use crate::topic_partition_list::{Offset, TopicPartitionList};
 use crate::util::{AsyncRuntime, DefaultRuntime, Timeout};
 
 /// A stream of a consumer's records. Dropping the stream does not lose any records.
-pub struct MessageStream<'a, C: ConsumerContext>(&'a BaseConsumer<C>);
+pub struct MessageStream<'a, C: ConsumerContext> {
+    consumer: &'a BaseConsumer<C>,
+    queue: &'a ConsumerQueue,
+    /// The waker of the task that is waiting for the next record, if any.
+    waiting: Option<Waker>,
+}
+
+impl<'a, C: ConsumerContext> MessageStream<'a, C> {
+    fn poll_message(&mut self, task: &Context<'_>) -> Poll<KafkaResult<BorrowedMessage<'a>>> {
+        let polled = self.consumer.poll_next(self.queue, task);
+        self.waiting = polled.is_pending().then(|| task.waker().clone());
+        polled
+    }
+
+    async fn next_message(mut self) -> KafkaResult<BorrowedMessage<'a>> {
+        std::future::poll_fn(|task| self.poll_message(task)).await
+    }
+}
 
 impl<'a, C: ConsumerContext> Stream for MessageStream<'a, C> {
     type Item = KafkaResult<BorrowedMessage<'a>>;
 
-    fn poll_next(self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.0.poll_next(task).map(|message| Some(message.map(|message| message as BorrowedMessage<'a>)))
+    fn poll_next(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        self.poll_message(task).map(Some)
+    }
+}
+
+impl<C: ConsumerContext> Drop for MessageStream<'_, C> {
+    fn drop(&mut self) {
+        self.waiting.iter().for_each(|waker| self.consumer.stop_waiting(self.queue, waker));
+    }
+}
+
+/// The records of one partition, which [`StreamConsumer::split_partition_queue`] has separated from the consumer's other records.
+pub struct StreamPartitionQueue<C: ConsumerContext, R = DefaultRuntime> {
+    queue: PartitionQueue<C>,
+    runtime: PhantomData<R>,
+}
+
+impl<C: ConsumerContext, R> StreamPartitionQueue<C, R> {
+    /// Returns a stream of the partition's records.
+    #[must_use]
+    pub fn stream(&self) -> MessageStream<'_, C> {
+        MessageStream { consumer: &self.queue.consumer, queue: &self.queue.queue, waiting: None }
+    }
+
+    /// Waits for the partition's next record.
+    ///
+    /// # Errors
+    /// Returns an error if consumption fails.
+    pub async fn recv(&self) -> Result<BorrowedMessage<'_>, KafkaError> {
+        self.stream().next_message().await
     }
 }
 
@@ -50,15 +97,22 @@ impl<C: ConsumerContext + 'static, R> StreamConsumer<C, R> {
     /// Returns a stream of the consumed records.
     #[must_use]
     pub fn stream(&self) -> MessageStream<'_, C> {
-        MessageStream(&self.base)
+        MessageStream { consumer: &self.base, queue: &None, waiting: None }
     }
 
     /// Waits for the next record.
     ///
     /// # Errors
-    /// Returns an error if consumption fails.
+    /// Returns an error if consumption fails, and also if a connection fails. The consumer recovers by itself from every error except
+    /// [`KafkaError::MessageConsumptionFatal`].
     pub async fn recv(&self) -> Result<BorrowedMessage<'_>, KafkaError> {
-        std::future::poll_fn(|task| self.base.poll_next(task)).await
+        self.stream().next_message().await
+    }
+
+    /// Moves a partition's records to a separate queue. Returns `None` if the topic name or the partition number is invalid.
+    #[must_use]
+    pub fn split_partition_queue(self: &Arc<Self>, topic: &str, partition: i32) -> Option<StreamPartitionQueue<C, R>> {
+        Some(StreamPartitionQueue { queue: self.base.split_partition_queue(topic, partition)?, runtime: PhantomData })
     }
 }
 

@@ -1,22 +1,29 @@
-//! The low-level producers. `BaseProducer` must be polled manually, whereas `ThreadedProducer` invokes its callbacks from
-//! background tasks.
+//! The low-level producer, whose callbacks are invoked when the application polls.
 
-use std::collections::VecDeque;
+use std::ffi::CString;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::marker::PhantomData;
+use std::sync::{Arc, Mutex, MutexGuard};
 
-use tribunal::context::{ClientCall, ClientReply, NewRecord, SentReply};
-use tribunal::ids::PartitionIndex;
-use tribunal::service::client::{KafkaClient, Reply};
-use tribunal::time::Timestamp as Millis;
+use tribunal::Duration;
+use tribunal::context::{ClientCall, ClientReply, ConsumedOffsets, NewRecord};
+use tribunal::event::{ProducerState, TransactionCall};
+use tribunal::service::client::Reply;
 
-use super::{DefaultProducerContext, Producer, ProducerContext};
-use crate::client::{Client, index, raw};
-use crate::config::{ClientConfig, FromClientConfig, FromClientConfigAndContext};
-use crate::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
+use super::queue::{Event, Leaders, Queue, Unpartitioned, partition_index, transaction_code};
+pub use super::threaded_producer::ThreadedProducer;
+use super::{DefaultProducerContext, NoCustomPartitioner, PARTITION_UA, Partitioner, Producer, ProducerContext, PurgeConfig};
+use crate::client::{Client, Link};
+use crate::config::{ClientConfig, FromClientConfig, FromClientConfigAndContext, Role};
+use crate::consumer::ConsumerGroupMetadata;
+use crate::error::{KafkaError, KafkaResult, RDKafkaError, RDKafkaErrorCode, Remedy};
 pub use crate::message::DeliveryResult;
-use crate::message::{BorrowedMessage, OwnedHeaders, OwnedMessage, Timestamp, ToBytes};
-use crate::util::{IntoOpaque, Timeout};
+use crate::message::{BorrowedMessage, OwnedHeaders, ToBytes};
+use crate::topic_partition_list::TopicPartitionList;
+use crate::util::{Deadline, IntoOpaque, Timeout, current_time_millis, locked};
+
+/// The timeout of each poll that `rdkafka` makes in `flush` and in the thread of a [`ThreadedProducer`].
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A record to send with a [`BaseProducer`] or a [`ThreadedProducer`].
 #[derive(Debug)]
@@ -81,83 +88,45 @@ impl<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized, D: IntoOpaque> BaseRecord<'a,
     pub fn headers(self, headers: OwnedHeaders) -> Self {
         Self { headers: Some(headers), ..self }
     }
-}
 
-/// A copy of a sent record, kept for its delivery report.
-#[derive(Clone, Debug)]
-pub(super) struct SentMessage {
-    topic: String,
-    record: NewRecord,
-    headers: Option<OwnedHeaders>,
-}
+    /// Sets the destination topic.
+    #[must_use]
+    pub fn topic(self, topic: &'a str) -> Self {
+        Self { topic, ..self }
+    }
 
-impl SentMessage {
-    pub(super) fn new<K: ToBytes + ?Sized, P: ToBytes + ?Sized>(
-        topic: &str,
-        partition: Option<i32>,
-        (key, payload): (Option<&K>, Option<&P>),
-        timestamp: Option<i64>,
-        headers: Option<OwnedHeaders>,
-    ) -> Self {
+    /// Sets the value to pass to the delivery callback.
+    #[must_use]
+    pub fn delivery_opaque(self, delivery_opaque: D) -> Self {
+        Self { delivery_opaque, ..self }
+    }
+
+    fn to_record(&self) -> NewRecord {
         let bytes = |part: &[u8]| bytes::Bytes::copy_from_slice(part);
-        let record = NewRecord {
-            key: key.map(|key| bytes(key.to_bytes())),
-            value: payload.map(|payload| bytes(payload.to_bytes())),
-            headers: headers.clone().map(OwnedHeaders::into_record).unwrap_or_default(),
-            partition: partition.and_then(|partition| u32::try_from(partition).ok()).map(PartitionIndex),
-            timestamp: timestamp.map(Millis),
-        };
-        Self { topic: topic.to_owned(), record, headers }
-    }
-
-    pub(super) fn send(&self, kafka: &KafkaClient) -> Reply {
-        kafka.call(ClientCall::Send { topic: self.topic.clone(), record: self.record.clone() })
-    }
-
-    /// Converts the simulated producer's reply for this record into a delivery result.
-    pub(super) fn report(self, reply: ClientReply) -> Result<OwnedMessage, (KafkaError, OwnedMessage)> {
-        let ClientReply::Sent(SentReply { partition, result, timestamp }) = reply else {
-            unreachable!("unexpected reply to a send: {reply:?}")
-        };
-        // There is no offset if the producer uses `acks=0` or if the send failed.
-        let offset = result.ok().flatten().map_or(-1_001, raw);
-        let message = OwnedMessage::new(
-            self.record.value.map(|value| value.to_vec()),
-            self.record.key.map(|key| key.to_vec()),
-            self.topic,
-            Timestamp::CreateTime(timestamp.0),
-            partition.map_or(-1, index),
-            offset,
-            self.headers,
-        );
-        match result {
-            Ok(_) => Ok(message),
-            Err(code) => {
-                let code = match RDKafkaErrorCode::of(code) {
-                    // The producer stopped retrying after `message.timeout.ms`.
-                    RDKafkaErrorCode::RequestTimedOut | RDKafkaErrorCode::NetworkException => RDKafkaErrorCode::MessageTimedOut,
-                    code => code,
-                };
-                Err((KafkaError::MessageProduction(code), message))
-            }
+        // librdkafka treats the timestamp 0 as "not set".
+        let timestamp = self.timestamp.filter(|timestamp| *timestamp != 0).unwrap_or_else(current_time_millis);
+        NewRecord {
+            key: self.key.map(|key| bytes(key.to_bytes())),
+            value: self.payload.map(|payload| bytes(payload.to_bytes())),
+            headers: self.headers.as_ref().map(OwnedHeaders::to_record).unwrap_or_default(),
+            partition: self.partition.filter(|partition| *partition != PARTITION_UA).map(partition_index),
+            timestamp: Some(tribunal::time::Timestamp(timestamp)),
         }
     }
 }
 
-/// A record that has not been delivered yet.
-struct Outstanding<D> {
-    reply: Reply,
-    message: SentMessage,
-    opaque: D,
-}
-
 /// A producer whose delivery callbacks are invoked by [`BaseProducer::poll`].
-pub struct BaseProducer<C: ProducerContext = DefaultProducerContext> {
+pub struct BaseProducer<C: ProducerContext<Part> = DefaultProducerContext, Part: Partitioner = NoCustomPartitioner> {
     client: Client<C>,
-    outstanding: Mutex<VecDeque<Outstanding<C::DeliveryOpaque>>>,
+    queue: Mutex<Queue<C::DeliveryOpaque>>,
+    /// Whether records without a key go to a sticky partition instead of to the custom partitioner.
+    is_sticky: bool,
+    /// A transactional call that has timed out. The call continues in the background, and repeating it resumes the wait.
+    unfinished: Mutex<Option<(TransactionCall, Reply)>>,
+    partitioner: PhantomData<Part>,
 }
 
-impl<C: ProducerContext> fmt::Debug for BaseProducer<C> {
+impl<C: ProducerContext<Part>, Part: Partitioner> fmt::Debug for BaseProducer<C, Part> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("BaseProducer").finish_non_exhaustive()
     }
@@ -169,139 +138,219 @@ impl FromClientConfig for BaseProducer {
     }
 }
 
-impl<C: ProducerContext> FromClientConfigAndContext<C> for BaseProducer<C> {
+impl<C: ProducerContext<Part>, Part: Partitioner> FromClientConfigAndContext<C> for BaseProducer<C, Part> {
     fn from_config_and_context(config: &ClientConfig, context: C) -> KafkaResult<Self> {
-        let kafka = KafkaClient::producer(config.client_id(), config.producer()?);
-        Ok(Self { client: Client::new(config, context, kafka)?, outstanding: Mutex::default() })
+        let config = config.create_native_config()?;
+        Ok(Self {
+            client: Client::new(Arc::new(Link::open(&config, Role::Producer)?), None, context),
+            queue: Mutex::new(Queue::new(&config)),
+            is_sticky: config.settings().sticky_linger > Duration::ZERO,
+            unfinished: Mutex::default(),
+            partitioner: PhantomData,
+        })
     }
 }
 
-impl<C: ProducerContext> BaseProducer<C> {
+impl<C: ProducerContext<Part>, Part: Partitioner> BaseProducer<C, Part> {
+    pub(super) fn link(&self) -> &Link {
+        self.client.link()
+    }
+
+    /// Collects the simulated producer's replies and returns the queue.
+    fn queue(&self) -> MutexGuard<'_, Queue<C::DeliveryOpaque>> {
+        let due = locked(&self.queue).absorb(self.link());
+        for Unpartitioned { topic, key, leaders } in due {
+            let partition = partition_index(self.choose_partition(&topic, key.as_deref(), &leaders));
+            self.link().kafka.tell(ClientCall::SetPartition(topic, partition));
+        }
+        locked(&self.queue)
+    }
+
+    fn choose_partition(&self, topic: &str, key: Option<&[u8]>, leaders: &Leaders) -> i32 {
+        let has_leader =
+            |partition: i32| usize::try_from(partition).ok().and_then(|index| leaders.get(index)).is_some_and(Option::is_some);
+        let count = i32::try_from(leaders.len()).unwrap_or(i32::MAX);
+        self.client
+            .context()
+            .get_custom_partitioner()
+            .map_or(PARTITION_UA, |custom| custom.partition(topic, key, count, has_leader))
+    }
+
     /// Enqueues a record for sending.
     ///
     /// # Errors
-    /// This method never fails in the simulation. librdkafka returns an error when its queue is full.
-    #[allow(clippy::type_complexity, clippy::result_large_err, reason = "the signature must match rdkafka")]
+    /// Returns the record if the queue is full, the record is too large, its partition or topic is known not to exist, no
+    /// transaction is open, or the producer has had a fatal error.
+    #[allow(clippy::type_complexity, reason = "the signature must match rdkafka")]
     pub fn send<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized>(
         &self,
         record: BaseRecord<'a, K, P, C::DeliveryOpaque>,
     ) -> Result<(), (KafkaError, BaseRecord<'a, K, P, C::DeliveryOpaque>)> {
-        let BaseRecord { topic, partition, payload, key, timestamp, headers, delivery_opaque } = record;
-        let message = SentMessage::new(topic, partition, (key, payload), timestamp, headers);
-        let reply = message.send(&self.client.kafka);
-        let mut outstanding = self.outstanding.lock().unwrap_or_else(PoisonError::into_inner);
-        outstanding.push_back(Outstanding { reply, message, opaque: delivery_opaque });
-        Ok(())
-    }
-
-    /// Invokes the callbacks of completed sends. If no send has completed, waits up to `timeout` for the oldest pending send to
-    /// complete.
-    pub fn poll<T: Into<Timeout>>(&self, timeout: T) {
-        if self.call_back() {
-            return;
+        if let Err(error) = CString::new(record.topic) {
+            return Err((error.into(), record));
         }
-        let first = self.outstanding.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
-        let Some(mut first) = first else { return };
-        match first.reply.wait(timeout.into().simulated()) {
-            Some(reply) => self.report(first, reply),
-            None => self.outstanding.lock().unwrap_or_else(PoisonError::into_inner).push_front(first),
+        let mut new = record.to_record();
+        let mut needs_partitioner = new.partition.is_none()
+            && (new.key.is_some() || !self.is_sticky)
+            && self.client.context().get_custom_partitioner().is_some();
+        if let Some(leaders) = needs_partitioner.then(|| self.queue().leaders(record.topic).cloned()).flatten() {
+            new.partition = Some(partition_index(self.choose_partition(record.topic, new.key.as_deref(), &leaders)));
+            needs_partitioner = false;
         }
-        self.call_back();
-    }
-
-    /// Invokes the callbacks of completed sends, and returns whether there were any.
-    fn call_back(&self) -> bool {
-        let mut ended = Vec::new();
-        let mut outstanding = self.outstanding.lock().unwrap_or_else(PoisonError::into_inner);
-        for mut record in std::mem::take(&mut *outstanding) {
-            match record.reply.try_take() {
-                Some(reply) => ended.push((record, reply)),
-                None => outstanding.push_back(record),
+        let mut queue = self.queue();
+        match self.link().fatal_error().map(|_| RDKafkaErrorCode::Fatal).or_else(|| queue.rejection(record.topic, &new)) {
+            Some(code) => Err((KafkaError::MessageProduction(code), record)),
+            None => {
+                queue.push(self.link(), record.topic, new, record.delivery_opaque, needs_partitioner);
+                Ok(())
             }
         }
-        drop(outstanding);
-        let has_ended = !ended.is_empty();
-        ended.into_iter().for_each(|(record, reply)| self.report(record, reply));
-        has_ended
     }
 
-    fn report(&self, Outstanding { message, opaque, .. }: Outstanding<C::DeliveryOpaque>, reply: ClientReply) {
-        report(&**self.client.context(), message, reply, opaque);
+    /// Invokes callbacks until `timeout` has elapsed. As in `rdkafka`, the method does not return early.
+    pub fn poll<T: Into<Timeout>>(&self, timeout: T) {
+        self.serve_until(Deadline::after(timeout.into().simulated()));
+    }
+
+    pub(super) fn serve_until(&self, deadline: Deadline) {
+        self.serve();
+        loop {
+            self.link().kafka.wait_for_mail(deadline.remaining());
+            self.serve();
+            if deadline.has_passed() || !self.link().can_block() {
+                return;
+            }
+        }
+    }
+
+    /// Invokes the callbacks that are ready.
+    pub(super) fn serve(&self) {
+        for event in std::iter::from_fn(|| self.queue().pop()) {
+            match event {
+                Event::Report(report) => self.client.report(report),
+                Event::Delivery(error, message, opaque) => {
+                    let message = BorrowedMessage::reported(message);
+                    let result = match error {
+                        Some(code) => Err((KafkaError::MessageProduction(code), message)),
+                        None => Ok(message),
+                    };
+                    self.client.context().delivery(&result, opaque);
+                }
+            }
+        }
+    }
+
+    fn transact(&self, call: TransactionCall, offsets: Option<ConsumedOffsets>, deadline: Deadline) -> KafkaResult<()> {
+        let error = |code, remedy| Err(KafkaError::Transaction(RDKafkaError::new(code, remedy)));
+        if self.queue().transaction.is_none() {
+            return error(RDKafkaErrorCode::NotConfigured, Remedy::None);
+        }
+        let mut unfinished = locked(&self.unfinished);
+        let mut reply = match unfinished.take() {
+            Some((earlier, reply)) if earlier == call => reply,
+            // A transaction can end while its offsets are still being sent.
+            Some(earlier) if earlier.0 != TransactionCall::SendOffsets => {
+                *unfinished = Some(earlier);
+                return error(RDKafkaErrorCode::Conflict, Remedy::Retry);
+            }
+            _ => self.link().kafka.call(ClientCall::Transact(call, offsets.map(Box::new))),
+        };
+        drop(unfinished);
+        let Some(ClientReply::Done(code)) = reply.wait(deadline.remaining()) else {
+            *locked(&self.unfinished) = Some((call, reply));
+            return error(RDKafkaErrorCode::OperationTimedOut, Remedy::Retry);
+        };
+        let Some(code) = code.map(transaction_code) else { return Ok(()) };
+        match self.queue().transaction {
+            Some((ProducerState::FatalError, cause)) => error(cause.unwrap_or(code), Remedy::Replace),
+            Some((ProducerState::AbortableError, cause)) => error(cause.unwrap_or(code), Remedy::Abort),
+            _ if code == RDKafkaErrorCode::OperationTimedOut => error(code, Remedy::Retry),
+            _ => error(code, Remedy::None),
+        }
     }
 }
 
-fn report<C: ProducerContext>(context: &C, message: SentMessage, reply: ClientReply, opaque: C::DeliveryOpaque) {
-    let result = message.report(reply);
-    let result = result.map(BorrowedMessage::reported).map_err(|(error, message)| (error, BorrowedMessage::reported(message)));
-    context.delivery(&result, opaque);
-}
-
-impl<C: ProducerContext> Producer<C> for BaseProducer<C> {
+impl<C: ProducerContext<Part>, Part: Partitioner> Producer<C, Part> for BaseProducer<C, Part> {
     fn client(&self) -> &Client<C> {
         &self.client
     }
 
+    fn in_flight_count(&self) -> i32 {
+        i32::try_from(self.queue().len()).unwrap_or(i32::MAX)
+    }
+
     fn flush<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
-        let is_done = self.client.kafka.call(ClientCall::Flush).wait(timeout.into().simulated()).is_some();
-        self.call_back();
-        if is_done { Ok(()) } else { Err(KafkaError::Flush(RDKafkaErrorCode::OperationTimedOut)) }
-    }
-}
-
-impl<C: ProducerContext> Drop for BaseProducer<C> {
-    /// Discards unsent records, as librdkafka does. Call [`Producer::flush`] first to avoid losing records.
-    fn drop(&mut self) {
-        self.client.kafka.tell(ClientCall::Close);
-    }
-}
-
-/// A producer that invokes its delivery callbacks as soon as records are delivered.
-pub struct ThreadedProducer<C: ProducerContext + 'static> {
-    producer: Arc<BaseProducer<C>>,
-}
-
-impl FromClientConfig for ThreadedProducer<DefaultProducerContext> {
-    fn from_config(config: &ClientConfig) -> KafkaResult<Self> {
-        Self::from_config_and_context(config, DefaultProducerContext)
-    }
-}
-
-impl<C: ProducerContext + 'static> FromClientConfigAndContext<C> for ThreadedProducer<C> {
-    fn from_config_and_context(config: &ClientConfig, context: C) -> KafkaResult<Self> {
-        Ok(Self { producer: Arc::new(BaseProducer::from_config_and_context(config, context)?) })
-    }
-}
-
-impl<C: ProducerContext + 'static> Clone for ThreadedProducer<C> {
-    fn clone(&self) -> Self {
-        Self { producer: Arc::clone(&self.producer) }
-    }
-}
-
-impl<C: ProducerContext + 'static> ThreadedProducer<C> {
-    /// Enqueues a record for sending.
-    ///
-    /// # Errors
-    /// See [`BaseProducer::send`].
-    #[allow(clippy::type_complexity, clippy::result_large_err, reason = "the signature must match rdkafka")]
-    pub fn send<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized>(
-        &self,
-        record: BaseRecord<'a, K, P, C::DeliveryOpaque>,
-    ) -> Result<(), (KafkaError, BaseRecord<'a, K, P, C::DeliveryOpaque>)> {
-        let BaseRecord { topic, partition, payload, key, timestamp, headers, delivery_opaque } = record;
-        let message = SentMessage::new(topic, partition, (key, payload), timestamp, headers);
-        let reply = message.send(&self.producer.client.kafka);
-        let context = Arc::clone(self.producer.client.context());
-        tokio::spawn(async move { report(&*context, message, reply.await, delivery_opaque) });
+        let deadline = Deadline::after(timeout.into().simulated());
+        if self.queue().len() > 0 {
+            self.link().kafka.tell(ClientCall::Flush);
+        }
+        while self.queue().len() > 0 {
+            if deadline.has_passed() || !self.link().can_block() {
+                return Err(KafkaError::Flush(RDKafkaErrorCode::OperationTimedOut));
+            }
+            self.serve_until(Deadline::after(Some(deadline.remaining().unwrap_or(POLL_INTERVAL).min(POLL_INTERVAL))));
+        }
         Ok(())
     }
 
-    /// Does nothing, because this producer invokes its callbacks automatically.
-    pub fn poll<T: Into<Timeout>>(&self, _: T) {}
+    fn purge(&self, PurgeConfig { queue, inflight, non_blocking }: PurgeConfig) {
+        let mut reply = self.link().kafka.call(ClientCall::Purge { queued: queue, in_flight: inflight });
+        if !non_blocking {
+            reply.wait(None);
+        }
+    }
+
+    fn init_transactions<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
+        self.transact(TransactionCall::Init, None, Deadline::after(timeout.into().simulated()))
+    }
+
+    fn begin_transaction(&self) -> KafkaResult<()> {
+        self.transact(TransactionCall::Begin, None, Deadline::after(None))
+    }
+
+    fn send_offsets_to_transaction<T: Into<Timeout>>(
+        &self,
+        offsets: &TopicPartitionList,
+        cgm: &ConsumerGroupMetadata,
+        timeout: T,
+    ) -> KafkaResult<()> {
+        let consumed = ConsumedOffsets { partitions: offsets.to_commit(), ..cgm.0.clone() };
+        if consumed.partitions.is_empty() {
+            return Ok(());
+        }
+        self.transact(TransactionCall::SendOffsets, Some(consumed), Deadline::after(timeout.into().simulated()))
+    }
+
+    fn commit_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
+        let timeout = timeout.into();
+        self.flush(timeout)?;
+        self.transact(TransactionCall::Commit, None, Deadline::after(timeout.simulated()))
+    }
+
+    fn abort_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
+        let deadline = Deadline::after(timeout.into().simulated());
+        if matches!(self.queue().transaction, Some((ProducerState::InTransaction | ProducerState::AbortableError, _))) {
+            self.purge(PurgeConfig::default().queue());
+        }
+        // librdkafka waits until all delivery reports have been served, but does not serve them. Unless the producer has a polling
+        // thread, the application must flush first.
+        while self.queue().len() > 0 && self.link().can_block() {
+            if deadline.has_passed() {
+                return Err(KafkaError::Transaction(RDKafkaError::new(RDKafkaErrorCode::OperationTimedOut, Remedy::Retry)));
+            }
+            self.link().kafka.wait_for_mail(Some(deadline.remaining().unwrap_or(POLL_INTERVAL).min(Duration::from_millis(10))));
+        }
+        self.transact(TransactionCall::Abort, None, deadline)
+    }
 }
 
-impl<C: ProducerContext + 'static> Producer<C> for ThreadedProducer<C> {
-    fn client(&self) -> &Client<C> {
-        &self.producer.client
+impl<C: ProducerContext<Part>, Part: Partitioner> Drop for BaseProducer<C, Part> {
+    /// Purges the outstanding records, as `rdkafka` does. Call [`Producer::flush`] first to avoid losing records.
+    fn drop(&mut self) {
+        if self.link().can_block() && self.queue().len() > 0 {
+            self.purge(PurgeConfig::default().queue().inflight());
+            self.serve();
+        }
+        self.link().kafka.tell(ClientCall::Close);
     }
 }

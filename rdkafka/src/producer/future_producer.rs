@@ -1,22 +1,27 @@
 //! The asynchronous producer.
 
+use std::error::Error;
 use std::future::Future;
 use std::marker::PhantomData;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
+use std::time::Duration;
 
-use futures_channel::oneshot::Canceled;
-use tribunal::context::ClientCall;
-use tribunal::service::client::{KafkaClient, Reply};
+use futures_channel::oneshot::{self, Canceled};
 
-use super::Producer;
-use super::base_producer::SentMessage;
-use crate::client::{Client, ClientContext, DefaultClientContext};
+use super::{
+    BaseRecord, DeliveryResult, NoCustomPartitioner, Partitioner, Producer, ProducerContext, ThreadedProducer, delegate_producer,
+};
+use crate::client::{ClientContext, DefaultClientContext, OAuthToken};
 use crate::config::{ClientConfig, FromClientConfig, FromClientConfigAndContext, RDKafkaLogLevel};
-use crate::error::{KafkaError, KafkaResult};
+use crate::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use crate::message::{Message, OwnedHeaders, OwnedMessage, Timestamp, ToBytes};
-use crate::util::{AsyncRuntime, DefaultRuntime, Timeout};
+use crate::statistics::Statistics;
+use crate::util::{AsyncRuntime, Deadline, DefaultRuntime, Timeout};
+
+/// The interval at which [`FutureProducer::send`] tries again while the queue is full.
+const QUEUE_RETRY: Duration = Duration::from_millis(100);
 
 /// A record to send with a [`FutureProducer`].
 #[derive(Debug)]
@@ -85,7 +90,12 @@ pub struct Delivery {
 }
 
 /// The result of a send. On failure, the record is returned along with the error.
+#[cfg(not(feature = "api-0-37"))]
 pub type OwnedDeliveryResult = Result<Delivery, (KafkaError, OwnedMessage)>;
+
+/// The result of a send, which is the record's partition and offset. On failure, the record is returned along with the error.
+#[cfg(feature = "api-0-37")]
+pub type OwnedDeliveryResult = Result<(i32, i64), (KafkaError, OwnedMessage)>;
 
 /// The context of a [`FutureProducer`], which wraps the application's context.
 #[derive(Clone, Debug)]
@@ -94,33 +104,60 @@ pub struct FutureProducerContext<C: ClientContext + 'static> {
 }
 
 impl<C: ClientContext + 'static> ClientContext for FutureProducerContext<C> {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = C::ENABLE_REFRESH_OAUTH_TOKEN;
+
     fn log(&self, level: RDKafkaLogLevel, fac: &str, log_message: &str) {
         self.wrapped_context.log(level, fac, log_message);
+    }
+
+    fn stats(&self, statistics: Statistics) {
+        self.wrapped_context.stats(statistics);
+    }
+
+    fn stats_raw(&self, statistics: &[u8]) {
+        self.wrapped_context.stats_raw(statistics);
     }
 
     fn error(&self, error: KafkaError, reason: &str) {
         self.wrapped_context.error(error, reason);
     }
+
+    fn generate_oauth_token(&self, oauthbearer_config: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
+        self.wrapped_context.generate_oauth_token(oauthbearer_config)
+    }
 }
 
-struct Inner<C: ClientContext + 'static>(Client<FutureProducerContext<C>>);
+impl<C: ClientContext + 'static, Part: Partitioner> ProducerContext<Part> for FutureProducerContext<C> {
+    type DeliveryOpaque = Box<oneshot::Sender<OwnedDeliveryResult>>;
 
-impl<C: ClientContext + 'static> Drop for Inner<C> {
-    /// Discards unsent records, as librdkafka does. Call [`Producer::flush`] first to avoid losing records.
-    fn drop(&mut self) {
-        self.0.kafka.tell(ClientCall::Close);
+    fn delivery(&self, result: &DeliveryResult<'_>, future: Self::DeliveryOpaque) {
+        let result = match result {
+            #[cfg(not(feature = "api-0-37"))]
+            Ok(message) => {
+                Ok(Delivery { partition: message.partition(), offset: message.offset(), timestamp: message.timestamp() })
+            }
+            #[cfg(feature = "api-0-37")]
+            Ok(message) => Ok((message.partition(), message.offset())),
+            Err((error, message)) => Err((error.clone(), message.detach())),
+        };
+        // The application may have dropped the future.
+        future.send(result).ok();
     }
 }
 
 /// A producer that returns a future for each record. Clones share the same underlying producer.
-pub struct FutureProducer<C: ClientContext + 'static = DefaultClientContext, R = DefaultRuntime> {
-    inner: Arc<Inner<C>>,
+pub struct FutureProducer<
+    C: ClientContext + 'static = DefaultClientContext,
+    R = DefaultRuntime,
+    Part: Partitioner = NoCustomPartitioner,
+> {
+    producer: Arc<ThreadedProducer<FutureProducerContext<C>, Part>>,
     runtime: PhantomData<R>,
 }
 
 impl<C: ClientContext + 'static, R> Clone for FutureProducer<C, R> {
     fn clone(&self) -> Self {
-        Self { inner: Arc::clone(&self.inner), runtime: PhantomData }
+        Self { producer: Arc::clone(&self.producer), runtime: PhantomData }
     }
 }
 
@@ -132,73 +169,86 @@ impl<R: AsyncRuntime> FromClientConfig for FutureProducer<DefaultClientContext, 
 
 impl<C: ClientContext + 'static, R: AsyncRuntime> FromClientConfigAndContext<C> for FutureProducer<C, R> {
     fn from_config_and_context(config: &ClientConfig, context: C) -> KafkaResult<Self> {
-        let kafka = KafkaClient::producer(config.client_id(), config.producer()?);
-        let client = Client::new(config, FutureProducerContext { wrapped_context: context }, kafka)?;
-        Ok(Self { inner: Arc::new(Inner(client)), runtime: PhantomData })
+        let producer = ThreadedProducer::from_config_and_context(config, FutureProducerContext { wrapped_context: context })?;
+        Ok(Self { producer: Arc::new(producer), runtime: PhantomData })
     }
 }
 
 /// A future that resolves to the result of a send.
 #[derive(Debug)]
-pub struct DeliveryFuture {
-    reply: Reply,
-    message: Option<SentMessage>,
-}
+pub struct DeliveryFuture(oneshot::Receiver<OwnedDeliveryResult>);
 
 impl Future for DeliveryFuture {
     type Output = Result<OwnedDeliveryResult, Canceled>;
 
     fn poll(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Self::Output> {
-        let reply = ready!(Pin::new(&mut self.reply).poll(task));
-        let Some(message) = self.message.take() else { return Poll::Ready(Err(Canceled)) };
-        let delivered = message.report(reply).map(|message| Delivery {
-            partition: message.partition(),
-            offset: message.offset(),
-            timestamp: message.timestamp(),
-        });
-        Poll::Ready(Ok(delivered))
+        Pin::new(&mut self.0).poll(task)
     }
 }
 
 impl<C: ClientContext + 'static, R: AsyncRuntime> FutureProducer<C, R> {
-    /// Sends a record and waits for it to be delivered.
+    /// Sends a record and waits for it to be delivered. If the queue is full, the method waits for room for up to `queue_timeout`.
     ///
     /// # Errors
-    /// Returns an error if delivery failed or its outcome is unknown.
-    pub async fn send<K, P, T>(&self, record: FutureRecord<'_, K, P>, _queue_timeout: T) -> OwnedDeliveryResult
+    /// Returns an error if the record was rejected, if delivery failed, or if its outcome is unknown.
+    pub async fn send<K, P, T>(&self, mut record: FutureRecord<'_, K, P>, queue_timeout: T) -> OwnedDeliveryResult
     where
         K: ToBytes + ?Sized,
         P: ToBytes + ?Sized,
         T: Into<Timeout>,
     {
-        let delivery = send(&self.inner.0.kafka, record);
-        delivery.await.unwrap_or_else(|Canceled| unreachable!("the future is only awaited once, so it still holds its message"))
+        let deadline = Deadline::after(queue_timeout.into().simulated());
+        let error = loop {
+            let error;
+            (error, record) = match self.send_result(record) {
+                Ok(delivery) => return delivery.await.expect("the producer outlives this call, so it reports the delivery"),
+                Err(rejected) => rejected,
+            };
+            if error != KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull) || deadline.has_passed() {
+                break error;
+            }
+            R::delay_for(QUEUE_RETRY).await;
+        };
+        let FutureRecord { topic, partition, payload, key, timestamp, headers } = record;
+        let (payload, key) = (payload.map(|payload| payload.to_bytes().to_vec()), key.map(|key| key.to_bytes().to_vec()));
+        let timestamp = timestamp.map_or(Timestamp::NotAvailable, Timestamp::CreateTime);
+        Err((error, OwnedMessage::new(payload, key, topic.to_owned(), timestamp, partition.unwrap_or(-1), 0, headers)))
     }
 
     /// Enqueues a record and returns a future for its delivery.
     ///
     /// # Errors
-    /// This method never fails in the simulation. librdkafka returns an error when its queue is full.
-    #[allow(clippy::result_large_err, reason = "the signature must match rdkafka")]
+    /// See [`BaseProducer::send`](super::BaseProducer::send).
     pub fn send_result<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized>(
         &self,
         record: FutureRecord<'a, K, P>,
     ) -> Result<DeliveryFuture, (KafkaError, FutureRecord<'a, K, P>)> {
-        Ok(send(&self.inner.0.kafka, record))
+        let (sender, receiver) = oneshot::channel();
+        let FutureRecord { topic, partition, payload, key, timestamp, headers } = record;
+        match self.producer.send(BaseRecord {
+            topic,
+            partition,
+            payload,
+            key,
+            timestamp,
+            headers,
+            delivery_opaque: Box::new(sender),
+        }) {
+            Ok(()) => Ok(DeliveryFuture(receiver)),
+            Err((error, BaseRecord { headers, .. })) => {
+                Err((error, FutureRecord { topic, partition, payload, key, timestamp, headers }))
+            }
+        }
     }
 
-    /// Does nothing, because this producer sends records automatically.
-    pub fn poll<T: Into<Timeout>>(&self, _: T) {}
-}
-
-fn send<K: ToBytes + ?Sized, P: ToBytes + ?Sized>(kafka: &KafkaClient, record: FutureRecord<'_, K, P>) -> DeliveryFuture {
-    let FutureRecord { topic, partition, payload, key, timestamp, headers } = record;
-    let message = SentMessage::new(topic, partition, (key, payload), timestamp, headers);
-    DeliveryFuture { reply: message.send(kafka), message: Some(message) }
-}
-
-impl<C: ClientContext + 'static, R: AsyncRuntime> Producer<FutureProducerContext<C>> for FutureProducer<C, R> {
-    fn client(&self) -> &Client<FutureProducerContext<C>> {
-        &self.inner.0
+    /// Waits for `timeout`. Calling this method is not necessary, because the producer completes its futures by itself.
+    pub fn poll<T: Into<Timeout>>(&self, timeout: T) {
+        self.producer.poll(timeout);
     }
+}
+
+impl<C: ClientContext + 'static, R: AsyncRuntime, Part: Partitioner> Producer<FutureProducerContext<C>, Part>
+    for FutureProducer<C, R, Part>
+{
+    delegate_producer!(FutureProducerContext<C>);
 }

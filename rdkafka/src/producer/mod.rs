@@ -2,29 +2,93 @@
 
 use std::sync::Arc;
 
-use tribunal::context::{ClientCall, ClientReply, ConsumedOffsets};
-use tribunal::event::TransactionCall;
-use tribunal::service::client::KafkaClient;
-
 use crate::client::{Client, ClientContext};
 use crate::consumer::ConsumerGroupMetadata;
-use crate::error::{KafkaError, KafkaResult, RDKafkaError, RDKafkaErrorCode};
+use crate::error::KafkaResult;
 use crate::topic_partition_list::TopicPartitionList;
 use crate::util::{IntoOpaque, Timeout};
 
 pub mod base_producer;
 pub mod future_producer;
+mod queue;
+mod threaded_producer;
 
 pub use self::base_producer::{BaseProducer, BaseRecord, DeliveryResult, ThreadedProducer};
 pub use self::future_producer::{DeliveryFuture, FutureProducer, FutureRecord};
 
+/// The partition number that means "not assigned".
+pub const PARTITION_UA: i32 = -1;
+
 /// The producer's callbacks.
-pub trait ProducerContext: ClientContext {
+pub trait ProducerContext<Part: Partitioner = NoCustomPartitioner>: ClientContext {
     /// The type of the application value that accompanies a record until it is delivered.
     type DeliveryOpaque: IntoOpaque;
 
     /// Called when a record has been delivered or has failed permanently.
     fn delivery(&self, delivery_result: &DeliveryResult<'_>, delivery_opaque: Self::DeliveryOpaque);
+
+    /// Returns the partitioner that replaces the `partitioner` setting, if any.
+    fn get_custom_partitioner(&self) -> Option<&Part> {
+        None
+    }
+}
+
+/// Chooses the partition of each record that does not specify one. A record without a key reaches the partitioner only if
+/// `sticky.partitioning.linger.ms` is 0.
+pub trait Partitioner {
+    /// Returns a partition between 0 and `partition_cnt - 1`. `is_partition_available` tests whether a partition has a leader.
+    fn partition(
+        &self,
+        topic_name: &str,
+        key: Option<&[u8]>,
+        partition_cnt: i32,
+        is_partition_available: impl Fn(i32) -> bool,
+    ) -> i32;
+}
+
+/// The partitioner type of a context that has no custom partitioner.
+#[derive(Clone, Debug)]
+pub struct NoCustomPartitioner {}
+
+impl Partitioner for NoCustomPartitioner {
+    fn partition(&self, _: &str, _: Option<&[u8]>, _: i32, _: impl Fn(i32) -> bool) -> i32 {
+        PARTITION_UA
+    }
+}
+
+/// Selects the records that [`Producer::purge`] fails.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PurgeConfig {
+    queue: bool,
+    inflight: bool,
+    non_blocking: bool,
+}
+
+macro_rules! purge_flags {
+    ($($(#[doc = $doc:literal])+ $field:ident, $unset:ident;)*) => {
+        impl PurgeConfig {$(
+            $(#[doc = $doc])+
+            #[must_use]
+            pub fn $field(self) -> Self {
+                Self { $field: true, ..self }
+            }
+
+            #[doc = concat!("Reverts [`PurgeConfig::", stringify!($field), "`].")]
+            #[must_use]
+            pub fn $unset(self) -> Self {
+                Self { $field: false, ..self }
+            }
+        )*}
+    };
+}
+
+purge_flags! {
+    /// Purges the records that are waiting to be sent.
+    queue, no_queue;
+    /// Purges the records that are waiting for a response. The broker may still store them.
+    inflight, no_inflight;
+    /// Returns without waiting for the purge.
+    non_blocking, blocking;
 }
 
 /// A context whose callbacks do nothing.
@@ -41,7 +105,7 @@ impl ProducerContext for DefaultProducerContext {
 
 /// The operations that all producers support.
 #[allow(clippy::missing_errors_doc, reason = "each method returns the error from its request")]
-pub trait Producer<C: ClientContext = DefaultProducerContext> {
+pub trait Producer<C: ProducerContext<Part> = DefaultProducerContext, Part: Partitioner = NoCustomPartitioner> {
     /// Returns the underlying client.
     fn client(&self) -> &Client<C>;
 
@@ -50,29 +114,20 @@ pub trait Producer<C: ClientContext = DefaultProducerContext> {
         self.client().context()
     }
 
-    /// Returns the number of records that have not been delivered yet.
-    fn in_flight_count(&self) -> i32 {
-        match self.client().kafka.call(ClientCall::CountUnsent).wait(None) {
-            Some(ClientReply::Count(count)) => i32::try_from(count).unwrap_or(i32::MAX),
-            _ => 0,
-        }
-    }
+    /// Returns the number of records whose delivery callbacks have not been invoked yet.
+    fn in_flight_count(&self) -> i32;
 
-    /// Waits until every record has been delivered or has failed.
-    fn flush<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
-        let is_done = self.client().kafka.call(ClientCall::Flush).wait(timeout.into().simulated()).is_some();
-        if is_done { Ok(()) } else { Err(KafkaError::Flush(RDKafkaErrorCode::OperationTimedOut)) }
-    }
+    /// Waits until every record has been delivered or has failed. As in `rdkafka`, the wait is a multiple of 100 ms.
+    fn flush<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()>;
+
+    /// Fails outstanding records with `PurgeQueue` or `PurgeInflight`.
+    fn purge(&self, flags: PurgeConfig);
 
     /// Fences earlier producers with the same `transactional.id` and completes any transaction that they left open.
-    fn init_transactions<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
-        transact(&self.client().kafka, TransactionCall::Init, None, timeout.into())
-    }
+    fn init_transactions<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()>;
 
     /// Begins a transaction.
-    fn begin_transaction(&self) -> KafkaResult<()> {
-        transact(&self.client().kafka, TransactionCall::Begin, None, Timeout::Never)
-    }
+    fn begin_transaction(&self) -> KafkaResult<()>;
 
     /// Adds consumer offsets to the transaction, so that they are committed with it.
     fn send_offsets_to_transaction<T: Into<Timeout>>(
@@ -80,43 +135,58 @@ pub trait Producer<C: ClientContext = DefaultProducerContext> {
         offsets: &TopicPartitionList,
         cgm: &ConsumerGroupMetadata,
         timeout: T,
-    ) -> KafkaResult<()> {
-        let consumed = ConsumedOffsets { partitions: offsets.to_commit(), ..cgm.0.clone() };
-        if consumed.partitions.is_empty() {
-            return Ok(());
-        }
-        transact(&self.client().kafka, TransactionCall::SendOffsets, Some(Box::new(consumed)), timeout.into())
-    }
+    ) -> KafkaResult<()>;
 
     /// Flushes all outstanding records and commits the transaction.
-    fn commit_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
-        let timeout = timeout.into();
-        self.flush(timeout)?;
-        transact(&self.client().kafka, TransactionCall::Commit, None, timeout)
-    }
+    fn commit_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()>;
 
-    /// Aborts the transaction.
-    fn abort_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
-        transact(&self.client().kafka, TransactionCall::Abort, None, timeout.into())
-    }
+    /// Purges the queued records and aborts the transaction.
+    fn abort_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()>;
 }
 
-fn transact(
-    kafka: &KafkaClient,
-    call: TransactionCall,
-    offsets: Option<Box<ConsumedOffsets>>,
-    timeout: Timeout,
-) -> KafkaResult<()> {
-    let code = match kafka.call(ClientCall::Transact(call, offsets)).wait(timeout.simulated()) {
-        Some(ClientReply::Done(None)) => return Ok(()),
-        Some(ClientReply::Done(Some(code))) => match RDKafkaErrorCode::of(code) {
-            RDKafkaErrorCode::RequestTimedOut => RDKafkaErrorCode::OperationTimedOut,
-            RDKafkaErrorCode::ProducerFenced | RDKafkaErrorCode::InvalidProducerEpoch => RDKafkaErrorCode::Fenced,
-            // The call is not allowed in the current transaction state.
-            RDKafkaErrorCode::InvalidTransactionalState => RDKafkaErrorCode::State,
-            code => code,
-        },
-        _ => RDKafkaErrorCode::OperationTimedOut,
+/// Implements the methods of [`Producer`] for a type that wraps another producer in its field `producer`.
+macro_rules! delegate_producer {
+    ($context:ty) => {
+        fn client(&self) -> &$crate::client::Client<$context> {
+            self.producer.client()
+        }
+
+        fn in_flight_count(&self) -> i32 {
+            self.producer.in_flight_count()
+        }
+
+        fn flush<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
+            self.producer.flush(timeout)
+        }
+
+        fn purge(&self, flags: $crate::producer::PurgeConfig) {
+            self.producer.purge(flags);
+        }
+
+        fn init_transactions<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
+            self.producer.init_transactions(timeout)
+        }
+
+        fn begin_transaction(&self) -> KafkaResult<()> {
+            self.producer.begin_transaction()
+        }
+
+        fn send_offsets_to_transaction<T: Into<Timeout>>(
+            &self,
+            offsets: &$crate::TopicPartitionList,
+            cgm: &$crate::consumer::ConsumerGroupMetadata,
+            timeout: T,
+        ) -> KafkaResult<()> {
+            self.producer.send_offsets_to_transaction(offsets, cgm, timeout)
+        }
+
+        fn commit_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
+            self.producer.commit_transaction(timeout)
+        }
+
+        fn abort_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
+            self.producer.abort_transaction(timeout)
+        }
     };
-    Err(KafkaError::Transaction(RDKafkaError::new(code)))
 }
+use delegate_producer;

@@ -1,30 +1,71 @@
 //! Functionality that all clients share, such as the client context and metadata queries.
 
-use std::sync::{Arc, OnceLock};
+mod link;
 
-use tribunal::context::{ClientCall, ClientReply, Command, GroupOrder};
+use std::error::Error;
+use std::fmt;
+use std::sync::Arc;
+
+pub(crate) use link::{Link, Report};
+use tribunal::context::{Command, GroupOrder};
 use tribunal::event::GroupId;
 use tribunal::ids::PartitionIndex;
 use tribunal::protocol::{MetadataRequest, OffsetSpec, Request, Response};
-use tribunal::service::client::KafkaClient;
 
-use crate::config::{ClientConfig, RDKafkaLogLevel};
+use crate::config::RDKafkaLogLevel;
+use crate::consumer::ConsumerState;
 use crate::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use crate::groups::GroupList;
 use crate::metadata::Metadata;
+use crate::statistics::Statistics;
+use crate::types::RDKafka;
 use crate::util::Timeout;
 
 /// The callbacks that all clients support.
 pub trait ClientContext: Send + Sync {
+    /// Whether a real client calls [`ClientContext::generate_oauth_token`].
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = false;
+
     /// Called when the client logs a message. A simulated client never logs.
     fn log(&self, level: RDKafkaLogLevel, fac: &str, log_message: &str) {
         let _ = (level, fac, log_message);
     }
 
-    /// Called when the client encounters an error that is not tied to a method call.
-    fn error(&self, error: KafkaError, reason: &str) {
-        let _ = (error, reason);
+    /// Called every `statistics.interval.ms`.
+    fn stats(&self, statistics: Statistics) {
+        let _ = statistics;
     }
+
+    /// Called with the statistics as JSON. The default implementation decodes them and calls [`ClientContext::stats`].
+    fn stats_raw(&self, statistics: &[u8]) {
+        serde_json::from_slice(statistics).into_iter().for_each(|statistics| self.stats(statistics));
+    }
+
+    /// Called during a poll for an error that is not tied to a method call, such as a refused connection. The default implementation
+    /// logs the error.
+    fn error(&self, error: KafkaError, reason: &str) {
+        log::error!(target: "librdkafka", "librdkafka: {error}: {reason}");
+    }
+
+    /// Returns a token for SASL/OAUTHBEARER. A simulated client never calls this method, because it authenticates as the `user` that
+    /// the scenario declares for its service.
+    ///
+    /// # Errors
+    /// The default implementation always returns an error.
+    fn generate_oauth_token(&self, oauthbearer_config: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
+        let _ = oauthbearer_config;
+        Err("the context does not implement `generate_oauth_token`".into())
+    }
+}
+
+/// A token for SASL/OAUTHBEARER.
+pub struct OAuthToken {
+    /// The token itself.
+    pub token: String,
+    /// The principal that the token identifies.
+    pub principal_name: String,
+    /// The time at which the token expires, in milliseconds since the Unix epoch.
+    pub lifetime_ms: i64,
 }
 
 /// A context whose callbacks do nothing.
@@ -33,21 +74,31 @@ pub struct DefaultClientContext;
 
 impl ClientContext for DefaultClientContext {}
 
-/// The low-level client that producers, consumers and admin clients are built on.
-#[derive(Debug)]
-pub struct Client<C: ClientContext = DefaultClientContext> {
-    context: Arc<C>,
-    client_id: String,
-    pub(crate) kafka: KafkaClient,
-    /// The admin client for cluster queries, which is created on first use.
-    admin: OnceLock<KafkaClient>,
+/// The part of a client that does not depend on its context.
+pub struct NativeClient {
+    pub(crate) link: Arc<Link>,
+    #[cfg_attr(not(feature = "api-0-36"), allow(dead_code, reason = "only the rebalance callback of rdkafka 0.36 needs it"))]
+    pub(crate) consumer: Option<Arc<ConsumerState>>,
 }
 
-/// Returns the error for a client that is created outside a simulated service and so has no cluster to connect to.
-pub(crate) fn no_service() -> KafkaError {
-    let why = "this code is not running in a simulated service: run it with `tribunal::service`, or build without the \
-     `simulation` feature";
-    KafkaError::ClientCreation(why.to_owned())
+impl NativeClient {
+    /// Returns a value that identifies the client to the functions in [`bindings`](crate::bindings). It cannot be dereferenced.
+    #[must_use]
+    pub fn ptr(&self) -> *mut RDKafka {
+        std::ptr::without_provenance_mut(usize::from(self.link.kafka.number()) + 1)
+    }
+}
+
+/// The low-level client that producers, consumers and admin clients are built on.
+pub struct Client<C: ClientContext = DefaultClientContext> {
+    native: NativeClient,
+    context: Arc<C>,
+}
+
+impl<C: ClientContext> fmt::Debug for Client<C> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Client").field("kafka", &self.link().kafka).finish_non_exhaustive()
+    }
 }
 
 /// Converts a partition index to librdkafka's representation.
@@ -60,26 +111,47 @@ pub(crate) fn raw(offset: tribunal::Offset) -> i64 {
 }
 
 impl<C: ClientContext> Client<C> {
-    pub(crate) fn new(config: &ClientConfig, context: C, kafka: Option<KafkaClient>) -> KafkaResult<Self> {
-        let kafka = kafka.ok_or_else(no_service)?;
-        Ok(Self { context: Arc::new(context), client_id: config.client_id().to_owned(), kafka, admin: OnceLock::new() })
+    pub(crate) fn new(link: Arc<Link>, consumer: Option<Arc<ConsumerState>>, context: C) -> Self {
+        Self { native: NativeClient { link, consumer }, context: Arc::new(context) }
+    }
+
+    pub(crate) fn link(&self) -> &Link {
+        &self.native.link
+    }
+
+    /// Passes an error or statistics to the context.
+    pub(crate) fn report(&self, report: Report) {
+        match report {
+            Report::Error(code, reason) | Report::Fatal(code, reason) => self.context.error(KafkaError::Global(code), &reason),
+            Report::Statistics(statistics) => self.context.stats_raw(&serde_json::to_vec(&statistics).unwrap_or_default()),
+        }
+    }
+
+    /// Returns the part of the client that does not depend on its context.
+    #[must_use]
+    pub fn native_client(&self) -> &NativeClient {
+        &self.native
+    }
+
+    /// Returns the same value as [`NativeClient::ptr`].
+    #[must_use]
+    pub fn native_ptr(&self) -> *mut RDKafka {
+        self.native.ptr()
+    }
+
+    /// Accepts new SASL credentials and adds a warning to the verdict, because the simulation ignores them.
+    ///
+    /// # Errors
+    /// This method never fails in the simulation.
+    pub fn sasl_set_credentials(&self, _username: &str, _password: &str) -> KafkaResult<()> {
+        tribunal::service::client::warn("calls `sasl_set_credentials`, which is not simulated and has no effect in this run");
+        Ok(())
     }
 
     /// Returns the client's context.
     #[must_use]
     pub fn context(&self) -> &Arc<C> {
         &self.context
-    }
-
-    /// Sends an admin command to the cluster and waits for the responses.
-    pub(crate) fn ask(&self, command: Command, timeout: Timeout) -> Result<Vec<Response>, RDKafkaErrorCode> {
-        let admin = self.admin.get_or_init(|| KafkaClient::admin(&self.client_id).unwrap_or_else(|| self.kafka.clone()));
-        let mut reply = admin.call(ClientCall::Administer(Box::new(command)));
-        match reply.wait(timeout.simulated()) {
-            Some(ClientReply::Answered(None, responses)) => Ok(responses),
-            Some(ClientReply::Answered(Some(code), _)) => Err(RDKafkaErrorCode::of(code)),
-            _ => Err(RDKafkaErrorCode::OperationTimedOut),
-        }
     }
 
     /// Fetches metadata for the brokers and for one topic, or for all topics if `topic` is `None`.
@@ -89,12 +161,9 @@ impl<C: ClientContext> Client<C> {
     pub fn fetch_metadata<T: Into<Timeout>>(&self, topic: Option<&str>, timeout: T) -> KafkaResult<Metadata> {
         let topics = topic.map(str::to_owned).into_iter().collect();
         let request = MetadataRequest { topics, all: topic.is_none(), may_create: false };
-        match self.ask(Command::Ask(Request::Metadata(request)), timeout.into()) {
-            // An unknown topic is reported as a topic-level error.
-            Ok(responses) => Metadata::of(&responses).ok_or(KafkaError::MetadataFetch(RDKafkaErrorCode::Fail)),
-            Err(RDKafkaErrorCode::UnknownTopicOrPartition) => Ok(Metadata::without(topic.unwrap_or_default())),
-            Err(code) => Err(KafkaError::MetadataFetch(code)),
-        }
+        // An unknown topic is reported as a topic-level error in the response.
+        let (error, responses) = self.link().ask(Command::Ask(Request::Metadata(request)), timeout.into());
+        Metadata::of(&responses).ok_or(KafkaError::MetadataFetch(error.unwrap_or(RDKafkaErrorCode::Fail)))
     }
 
     /// Returns a partition's low and high watermarks.
@@ -102,7 +171,10 @@ impl<C: ClientContext> Client<C> {
     /// # Errors
     /// Returns an error if the partition does not exist or no broker responds in time.
     pub fn fetch_watermarks<T: Into<Timeout>>(&self, topic: &str, partition: i32, timeout: T) -> KafkaResult<(i64, i64)> {
-        let listed = self.list_offsets(topic, None, timeout.into()).map_err(KafkaError::MetadataFetch)?;
+        let listed = match self.list_offsets(topic, None, timeout.into()) {
+            Err(RDKafkaErrorCode::UnknownTopicOrPartition) => Vec::new(),
+            listed => listed.map_err(KafkaError::MetadataFetch)?,
+        };
         let find = |spec: OffsetSpec| {
             listed.iter().find(|(of, number, _)| *of == spec && *number == partition).and_then(|(.., offset)| *offset)
         };
@@ -118,7 +190,7 @@ impl<C: ClientContext> Client<C> {
         timeout: Timeout,
     ) -> Result<Vec<(OffsetSpec, i32, Option<i64>)>, RDKafkaErrorCode> {
         let since = since.map(tribunal::time::Timestamp);
-        let responses = self.ask(Command::Group(GroupOrder::ListOffsets(topic.to_owned(), since)), timeout)?;
+        let responses = self.link().query(Command::Group(GroupOrder::ListOffsets(topic.to_owned(), since)), timeout)?;
         // The admin client's ListOffsets operation queries one leader at a time, with separate requests for the earliest, latest
         // and timestamp offsets.
         let mut seen: Vec<i32> = Vec::new();
@@ -152,7 +224,7 @@ impl<C: ClientContext> Client<C> {
     /// Returns an error if no broker responds in time.
     pub fn fetch_group_list<T: Into<Timeout>>(&self, group: Option<&str>, timeout: T) -> KafkaResult<GroupList> {
         let timeout = timeout.into();
-        let ask = |order| self.ask(Command::Group(order), timeout).map_err(KafkaError::GroupListFetch);
+        let ask = |order| self.link().query(Command::Group(order), timeout).map_err(KafkaError::GroupListFetch);
         let names: Vec<GroupId> = match group {
             Some(group) => vec![Arc::new(group.to_owned())],
             None => GroupList::names(&ask(GroupOrder::List)?),
@@ -167,6 +239,6 @@ impl<C: ClientContext> Client<C> {
     /// Returns the fatal error that made the client unusable, if any.
     #[must_use]
     pub fn fatal_error(&self) -> Option<(RDKafkaErrorCode, String)> {
-        None
+        self.link().fatal_error()
     }
 }
