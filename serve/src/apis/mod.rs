@@ -18,6 +18,7 @@ mod fetch;
 mod group_admin;
 mod group_records;
 mod groups;
+pub(crate) mod illegal_state;
 mod log_dirs;
 mod member_data;
 mod metadata;

@@ -16,11 +16,11 @@ use tribunal::security::{Login, ScramMechanism, Secret};
 use tribunal::time::{Duration, Instant};
 use tribunal_wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use tribunal_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
-use tribunal_wire::{Reader, Version, Wire};
+use tribunal_wire::{NAMES, Reader, Version, Wire};
 
 use super::scram::{Challenge, ClientFirst, random_text};
 use super::{MECHANISMS_KEY, PortSecurity};
-use crate::apis::versions;
+use crate::apis::{illegal_state, versions};
 use crate::cluster::{BrokerCluster, code};
 
 pub(crate) const HANDSHAKE: i16 = 17;
@@ -137,11 +137,22 @@ impl Sasl {
                 Ok(request) => self.authenticate(&request.auth_bytes, Some(at), port, cluster, now),
                 Err(_) => close("sent a malformed SaslAuthenticate request"),
             },
+            (Stage::Chosen(mechanism) | Stage::Challenged(mechanism, _), _) => {
+                let api = NAMES.iter().find(|(known, _)| *known == key).map_or("", |(_, name)| name);
+                let (mechanism, during) = (mechanism.name(), self.phase());
+                let why = format!("sent {api} while its {mechanism} {during} was in progress (ILLEGAL_SASL_STATE)");
+                SaslStep::Close(illegal_state::response(key, input, at), why)
+            }
             _ => close(&format!(
                 "sent a request without authenticating, but the brokers use security.protocol={}",
                 port.protocol.name()
             )),
         }
+    }
+
+    /// Returns Kafka's term for the current exchange.
+    fn phase(&self) -> &'static str {
+        if self.previous.is_some() { "re-authentication" } else { "authentication" }
     }
 
     fn handshake(&mut self, input: &mut Reader, at: Version, port: &PortSecurity) -> SaslStep {
@@ -197,7 +208,7 @@ impl Sasl {
                 result = Err(Some(format!("Cannot change principals during re-authentication from User.{was}: User.{user}")));
             }
         }
-        let during = if self.previous.is_some() { "re-authentication" } else { "authentication" };
+        let during = self.phase();
         let usual =
             || format!("Authentication failed during {during} due to invalid credentials with SASL mechanism {}", mechanism.name());
         let error_message = Some(result.clone().err().flatten().unwrap_or_else(usual));

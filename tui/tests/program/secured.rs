@@ -161,3 +161,20 @@ fn the_value_of_a_password_setting_appears_nowhere() {
     let contains = |text: &str| session.windows(text.len()).any(|bytes| bytes == text.as_bytes());
     assert!(contains("my.plugin.password") && contains(" ssl.key.password=") && !contains(SECRET));
 }
+
+#[test]
+fn every_request_during_a_sasl_exchange_gets_the_error_response_of_kafka() {
+    let decode = |hex: &str| -> Vec<u8> {
+        (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).expect("it is hexadecimal")).collect()
+    };
+    let cluster = Secured::start();
+    let rows: Vec<Vec<&str>> =
+        include_str!("../data/illegal-sasl-state.tsv").lines().map(|row| row.split('\t').collect()).collect();
+    let differs = |row: &&Vec<&str>| {
+        let mut client = cluster.served.connect(0);
+        assert_eq!(client.select_mechanism("PLAIN"), 0);
+        client.send_last(&decode(row[2])).get(4..) != Some(&decode(row[3])[..])
+    };
+    let different: Vec<&[&str]> = rows.iter().filter(differs).map(|row| &row[..2]).collect();
+    assert!(rows.len() == 240 && different.is_empty(), "{different:?}");
+}

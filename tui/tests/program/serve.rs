@@ -15,6 +15,7 @@ use tribunal_wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest
 use tribunal_wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use tribunal_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
 use tribunal_wire::messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
+use tribunal_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use tribunal_wire::{Reader, Uuid, Version, Wire};
 
 /// A running `tribunal serve` process, which is killed on drop.
@@ -119,6 +120,21 @@ impl Client {
         body.write(&mut frame, at);
         let length = i32::try_from(frame.len()).expect("it is short");
         self.socket.write_all(&[&length.to_be_bytes()[..], &frame].concat()).expect("the broker reads");
+    }
+
+    /// Sends an encoded request, and returns everything that the broker sends until it closes the connection.
+    pub(super) fn send_last(mut self, frame: &[u8]) -> Vec<u8> {
+        let length = i32::try_from(frame.len()).expect("it is short");
+        self.socket.write_all(&[&length.to_be_bytes()[..], frame].concat()).expect("the broker reads");
+        let mut received = Vec::new();
+        self.socket.read_to_end(&mut received).expect("the broker closes the connection");
+        received
+    }
+
+    /// Selects a SASL mechanism and returns the error code.
+    pub(super) fn select_mechanism(&mut self, mechanism: &str) -> i16 {
+        let request = SaslHandshakeRequest { mechanism: mechanism.to_owned(), ..Default::default() };
+        self.ask::<SaslHandshakeResponse>(17, 1, i16::MAX, &request).expect("it responds").error_code
     }
 
     /// Reads the next response. Returns `None` if the connection is closed.
@@ -430,9 +446,7 @@ fn keys_of_a_scenario_without_an_effect_are_named() {
 /// Authenticates with SASL/PLAIN and returns the error code.
 pub(super) fn log_in(client: &mut Client, user: &str, password: &str) -> i16 {
     use tribunal_wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
-    use tribunal_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
-    let greeting = SaslHandshakeRequest { mechanism: "PLAIN".to_owned(), ..Default::default() };
-    assert_eq!(client.ask::<SaslHandshakeResponse>(17, 1, i16::MAX, &greeting).expect("it answers").error_code, 0);
+    assert_eq!(client.select_mechanism("PLAIN"), 0);
     let login = SaslAuthenticateRequest { auth_bytes: format!("\0{user}\0{password}").into(), ..Default::default() };
     client.ask::<SaslAuthenticateResponse>(36, 2, 2, &login).expect("it answers").error_code
 }
