@@ -4,6 +4,7 @@
 //! | file | content |
 //! |---|---|
 //! | `ca.pem` | the CA certificate that signed all other certificates |
+//! | `control.token` | the token of the control port, if that port is open |
 //! | `USER.password` | the password, without a trailing newline |
 //! | `USER.crt`, `USER.key`, `USER.keystore.pem` | the user's certificate, the private key, and both combined for Java |
 //! | `USER.properties`, `USER.conf` | the complete settings for Java clients and for librdkafka; named `client.properties` and `client.conf` if there are no users |
@@ -159,7 +160,7 @@ fn as_property(path: &Path) -> String {
 }
 
 /// Replaces a file atomically, so that a concurrent reader sees either the old or the new content.
-fn write(path: &Path, text: &str) -> Result<(), String> {
+pub(super) fn write(path: &Path, text: &str) -> Result<(), String> {
     let part = path.with_added_extension("part");
     // A temporary file left by an earlier run may have different permissions.
     let _ = fs::remove_file(&part);

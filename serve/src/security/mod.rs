@@ -4,9 +4,11 @@
 //! * `sasl` authenticates a connection, `scram` implements the SCRAM computations, and `vault` maps the simulator's password IDs to
 //!   real passwords.
 //! * `tls` issues certificates and runs TLS on a socket, `files` writes the client files, and [`refusals`] tracks rejected clients.
+//! * `control` holds the token of the control port.
 //!
 //! Invariant: passwords leave this module only through the clients' credential files, which are readable only by the file owner.
 
+mod control;
 mod files;
 pub mod refusals;
 pub(crate) mod sasl;
@@ -22,6 +24,7 @@ use tribunal::scenario::Holder;
 use tribunal::security::Secret;
 use tribunal::sim::world::World;
 
+pub use control::ControlToken;
 use files::ClientFolder;
 pub use files::UserFiles;
 use sasl::Mechanism;

@@ -2,6 +2,9 @@
 
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
+use std::path::Path;
+
+use serde_json::json;
 use tempfile::TempDir;
 use tribunal::event::ProducerFacts;
 use tribunal::ids::{ProducerEpoch, ProducerId, Sequence};
@@ -16,7 +19,7 @@ use tribunal_wire::messages::incremental_alter_configs::{
 use tribunal_wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic};
 use tribunal_wire::messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
 
-use crate::serve::{Client, Served, log_in};
+use crate::serve::{Client, Served, log_in, order};
 
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;
@@ -177,4 +180,39 @@ fn every_request_during_a_sasl_exchange_gets_the_error_response_of_kafka() {
     };
     let different: Vec<&[&str]> = rows.iter().filter(differs).map(|row| &row[..2]).collect();
     assert!(rows.len() == 240 && different.is_empty(), "{different:?}");
+}
+
+/// Returns whether a file contains `text`. Traces and sessions are not compressed.
+pub(super) fn file_contains(file: impl AsRef<Path>, text: &str) -> bool {
+    std::fs::read(file).expect("the file exists").windows(text.len()).any(|bytes| bytes == text.as_bytes())
+}
+
+#[test]
+fn the_control_port_of_a_secured_cluster_requires_its_token() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let [files, session, trace] = ["files", "session", "trace"].map(|name| folder.path().join(name).display().to_string());
+    let (mut served, control) = Served::with_control(&["--passwords", &files, "--user", "shop", "--session", &session]);
+    let token = std::fs::read_to_string(format!("{files}/control.token")).expect("the token was saved");
+    let send = |request: serde_json::Value| order(&control, &request.to_string());
+    for request in [
+        json!({ "command": "crash b1" }),
+        json!({ "fault": "crash = \"b1\"" }),
+        json!({ "command": "crash b1", "token": "" }),
+        json!({ "command": "crash b1", "token": &token[1..] }),
+        json!({ "command": "crash b1", "token": true }),
+    ] {
+        let response = send(request);
+        assert!(response["ok"] == false && response["text"].to_string().contains("control.token"), "{response}");
+    }
+    assert_eq!(send(json!({ "token": token, "fault": "crash = \"b2\"" }))["ok"], true);
+    let status = send(json!({ "command": "status", "token": token }))["text"].to_string();
+    assert!(status.contains("b1  in service") && status.contains("b2  down"), "{status}");
+    assert_eq!(send(json!({ "token": token, "command": format!("save {trace}") }))["ok"], true);
+    served.stop();
+    assert!([session, trace].iter().all(|file| file_contains(file, "crash = \"b2\"") && !file_contains(file, &token)));
+    #[cfg(unix)]
+    {
+        let permissions = std::fs::metadata(format!("{files}/control.token")).expect("the file exists").permissions();
+        assert_eq!(std::os::unix::fs::PermissionsExt::mode(&permissions) & 0o777, 0o600);
+    }
 }

@@ -26,11 +26,21 @@ pub(super) struct Served {
 }
 
 impl Served {
+    /// Starts a cluster with a control port, and also returns that port's address.
+    pub(super) fn with_control(arguments: &[&str]) -> (Self, String) {
+        let (served, control) = Self::spawn(&[arguments, &["--control", "0"]].concat());
+        (served, control.expect("it prints the address of the control port"))
+    }
+
     fn start() -> Self {
         Self::start_with(&[])
     }
 
     pub(super) fn start_with(arguments: &[&str]) -> Self {
+        Self::spawn(arguments).0
+    }
+
+    fn spawn(arguments: &[&str]) -> (Self, Option<String>) {
         let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
             .args(["serve", "--port", "0"])
             .args(arguments)
@@ -39,10 +49,14 @@ impl Served {
             .spawn()
             .expect("the binary was built");
         let mut output = BufReader::new(child.stdout.take().expect("its output is a pipe"));
-        let ready =
-            std::iter::repeat_with(|| next_line(&mut output)).find(|line| !line.starts_with("security: ")).unwrap_or_default();
+        let is_note = |line: &String| line.starts_with("security: ") || line.starts_with("warning: ");
+        let mut ready = std::iter::repeat_with(|| next_line(&mut output)).find(|line| !is_note(line)).unwrap_or_default();
+        let control = ready.strip_prefix("control: ").map(str::to_owned);
+        if control.is_some() {
+            ready = next_line(&mut output);
+        }
         let addresses = ready.strip_prefix("ready: bootstrap.servers=").expect("it says where it listens");
-        Self { addresses: addresses.split(',').map(str::to_owned).collect(), child, output }
+        (Self { addresses: addresses.split(',').map(str::to_owned).collect(), child, output }, control)
     }
 
     /// Runs a shell command and returns the first line of its output.
@@ -298,7 +312,7 @@ fn what_is_not_kafka_is_closed_and_named() {
 }
 
 /// Sends a control command over a new connection and returns the response.
-fn order(control: &str, order: &str) -> serde_json::Value {
+pub(super) fn order(control: &str, order: &str) -> serde_json::Value {
     let mut stream = TcpStream::connect(control).expect("it listens");
     writeln!(stream, "{order}").expect("it reads");
     serde_json::from_str(&next_line(&mut BufReader::new(stream))).expect("it answers with JSON")

@@ -20,7 +20,7 @@ use tribunal::live::{ClusterText, Live};
 use tribunal::scenario::Scenario;
 use tribunal::time::Timestamp;
 use tribunal_serve::limits::HOST_KEYS;
-use tribunal_serve::security::MECHANISMS_KEY;
+use tribunal_serve::security::{ControlToken, MECHANISMS_KEY};
 use tribunal_serve::{AddressError, Advertised, Caller, Listen, OpenError, Opened};
 use tribunal_tui::files::{CommandPaths, OutputKind};
 use tribunal_tui::prompt::{AfterLine, PromptSession};
@@ -64,6 +64,7 @@ pub(crate) struct Serve {
     #[arg(long)]
     no_prompt: bool,
     /// Accept JSON commands from programs on this port of 127.0.0.1 (0 selects a free port), or on a Unix socket at this path.
+    /// With --tls or --passwords, each request must contain the token from the file DIRECTORY/control.token.
     #[arg(long, value_name = "PORT|FILE")]
     control: Option<String>,
     /// Save the session to this file, so that `tribunal replay` can rerun it without the clients.
@@ -84,7 +85,7 @@ impl Serve {
         let paths = self.declare_outputs(self.shared_paths()?, scenario.as_ref())?;
         let (mut session, opened) = self.open(scenario.as_ref(), &address, tribunal_serve::now(), None)?;
         session.protect(paths);
-        let ended = self.attend(&mut session, &opened.caller, &[("", &opened)]);
+        let ended = self.attend(&mut session, &opened.caller, &[("", &opened)], self.security.folder().cloned().as_slice());
         finish_recording(&mut session, self.session.as_deref())?;
         ended
     }
@@ -108,7 +109,8 @@ impl Serve {
         let clusters = start_both(pair, starts)?;
         let [west, east] = clusters.each_ref().map(|cluster| (format!("{}.", cluster.name), cluster.opened.clone()));
         let mut two = TwoClusters::of(clusters);
-        let ended = self.attend(&mut two, &Caller::of_this_thread(), &[(&west.0, &west.1), (&east.0, &east.1)]);
+        let folders: Vec<PathBuf> = pair.iter().filter_map(|it| self.security.of_cluster(&it.name).folder().cloned()).collect();
+        let ended = self.attend(&mut two, &Caller::of_this_thread(), &[(&west.0, &west.1), (&east.0, &east.1)], &folders);
         for cluster in &two.clusters {
             let file = file_of(&cluster.name);
             cluster.ask(move |session| finish_recording(session, file.as_deref()))??;
@@ -175,12 +177,24 @@ impl Serve {
     }
 
     /// Announces that the clusters are ready, and then executes commands until the program exits. Each cluster is paired with the
-    /// prefix to print before its `bootstrap.servers`.
-    fn attend(&self, console: &mut dyn Console, caller: &Caller, clusters: &[(&str, &Opened)]) -> Result<ExitVerdict, Problem> {
+    /// prefix to print before its `bootstrap.servers`. `folders` lists the credential directories of secured clusters.
+    fn attend(
+        &self,
+        console: &mut dyn Console,
+        caller: &Caller,
+        clusters: &[(&str, &Opened)],
+        folders: &[PathBuf],
+    ) -> Result<ExitVerdict, Problem> {
         let stop = end_on_signal(caller)?;
         // Open the control port before printing the `ready:` line, which scripts wait for.
-        let control = self.control.as_deref().map(|address| Control::open(address, caller)).transpose()?;
+        let token = (!folders.is_empty()).then(ControlToken::generate);
+        let control = self.control.as_deref().map(|address| Control::open(address, token.clone(), caller)).transpose()?;
         if let Some(control) = &control {
+            for (token, folder) in token.as_ref().into_iter().cycle().zip(folders) {
+                token.save(folder).map_err(Problem::new)?;
+                let file = ControlToken::path(folder).display().to_string();
+                output::line(&format!("security: control requests must contain the token in {}", output::shown(&file)))?;
+            }
             output::line(&format!("control: {}", output::shown(&control.address)))?;
         }
         let ready = clusters.iter().map(|(prefix, opened)| format!("ready: {prefix}bootstrap.servers={}", opened.bootstrap));

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use tribunal::live::ClusterText;
 use tribunal::scenario::{Scenario, is_user_name};
-use tribunal_serve::security::{Protected, Protection, Protocol, UserFiles};
+use tribunal_serve::security::{ControlToken, Protected, Protection, Protocol, UserFiles};
 use tribunal_tui::files::{CommandPaths, OutputKind};
 
 use crate::commands::output;
@@ -57,16 +57,21 @@ impl SecurityOptions {
         Self { tls: own(&self.tls), passwords: own(&self.passwords), ..self.clone() }
     }
 
+    /// Returns the directory of credentials, or `None` if the cluster is not secured.
+    pub(super) fn folder(&self) -> Option<&PathBuf> {
+        self.tls.as_ref().or(self.passwords.as_ref())
+    }
+
     /// Adds the credential files and client configurations to `paths`.
     pub(super) fn declare_outputs(&self, paths: CommandPaths, scenario: Option<&Scenario>) -> Result<CommandPaths, Problem> {
-        let Some(folder) = self.tls.as_ref().or(self.passwords.as_ref()) else { return Ok(paths) };
+        let Some(folder) = self.folder() else { return Ok(paths) };
         let users = users_of(scenario).into_iter().chain(self.user.iter().map(String::as_str)).map(Some);
         let files = users.chain([None]).flat_map(|user| {
             let UserFiles { authority, password, certificate, key, keystore, properties, conf } = UserFiles::of(folder, user);
             [authority, password, certificate, key, keystore, properties, conf]
         });
         let option = if self.tls.is_some() { "--tls" } else { "--passwords" };
-        Ok(paths.writing(option, files.collect::<BTreeSet<_>>(), OutputKind::Managed)?)
+        Ok(paths.writing(option, files.chain([ControlToken::path(folder)]).collect::<BTreeSet<_>>(), OutputKind::Managed)?)
     }
 
     /// Adds the users given with `--user` to the cluster, and returns the cluster with the security settings of its ports. Returns
@@ -97,7 +102,7 @@ impl SecurityOptions {
         if self.tls.is_none() && scenario.is_some_and(|scenario| !scenario.security.certificates.is_empty()) {
             return Err(Problem::with_help("the scenario defines certificates, but TLS is not enabled", "pass --tls DIRECTORY"));
         }
-        let folder = self.tls.clone().or_else(|| self.passwords.clone());
+        let folder = self.folder().cloned();
         if folder.is_none() && !users.is_empty() {
             return Err(Problem::with_help(
                 "a directory is required for the users' passwords",
