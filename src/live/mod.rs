@@ -31,7 +31,7 @@ use crate::event::{ClientFact, Event, Fact, FaultFact, Names, SentRecord};
 use crate::ids::{BrokerId, BrokerSet, Digest, Offset, ProcessId, Step, TopicPartition};
 use crate::protocol::Response;
 use crate::record::{Record, RecordBatch};
-use crate::scenario::{DURATION_MAX, Scenario, ScenarioError, When};
+use crate::scenario::{DURATION_MAX, Scenario, ScenarioError, When, without_passwords};
 use crate::sim::disk::SimDisk;
 use crate::sim::report::FaultEffect;
 use crate::sim::world::{LocatedEvent, World};
@@ -297,7 +297,7 @@ impl Live {
         // The scenario reader rejects a fault that ends after the run.
         let end = self.now().max(self.faults_end).0;
         // End the run at the first whole millisecond after the last event.
-        self.script.whole(Duration((end / 1_000 + 1) * 1_000).min(DURATION_MAX))
+        without_passwords(self.script.whole(Duration((end / 1_000 + 1) * 1_000).min(DURATION_MAX)))
     }
 
     /// Runs an admin command in the syntax of `[[admin]]` and waits for the response. An invalid command fails and has no effect.

@@ -12,7 +12,7 @@ use thiserror::Error;
 use super::outside::run_facts;
 use super::session_file::{BYTES_MAX, FORMAT_1, KIND, SessionPart, check_value};
 use crate::event::canonical::Field as _;
-use crate::event::{Fact, LogFact, ReplicaFact, WorldFact};
+use crate::event::{Event, Fact, LogFact, ReplicaFact, RunFacts, WorldFact};
 use crate::ids::Step;
 use crate::scenario::{self, Scenario, ScenarioError};
 use crate::sim::assertion::guarded;
@@ -129,7 +129,7 @@ impl SessionFile {
             world.start_as_in_format_1(&scenario);
         }
         let mut replayed =
-            Replayed { world, events: Vec::new(), unchecked: VecDeque::new(), checked: Vec::new(), buffer: Vec::new() };
+            Replayed { world, text, events: Vec::new(), unchecked: VecDeque::new(), checked: Vec::new(), buffer: Vec::new() };
         let mut difference = None;
         // The error of the first input that could not be applied. No further input is applied after such an error.
         let mut invalid = None;
@@ -178,6 +178,8 @@ const EVENTS_MORE: usize = 100_000;
 /// A replay in progress.
 struct Replayed {
     world: World,
+    /// The scenario text at the start of the recording.
+    text: String,
     /// A reusable buffer for new events.
     events: Vec<LocatedEvent>,
     /// The replayed events that have not yet been compared with their recorded hashes.
@@ -248,9 +250,20 @@ impl Replayed {
         let (event, source) = self.unchecked.pop_front().ok_or(self.world.next_step())?;
         // Ignore a hash mismatch for an event with an error message, because the wording may differ between releases. If the replay
         // hit a different error than the recording, later events will reveal the divergence.
-        let (step, is_same) = (event.step, check_value(&event, &mut self.buffer) == value || has_error_message(&event.fact));
+        let is_same = check_value(&event, &mut self.buffer) == value
+            || has_error_message(&event.fact)
+            || self.with_recorded_text(&event).is_some_and(|event| check_value(&event, &mut self.buffer) == value);
+        let step = event.step;
         self.checked.push((event, source));
         if is_same { Ok(()) } else { Err(step) }
+    }
+
+    /// Returns the `RunStarted` event with the recorded scenario text, or `None` for any other event. Sessions of earlier releases
+    /// contain the values of password settings, which the parser hides.
+    fn with_recorded_text(&self, event: &Event) -> Option<Event> {
+        let Fact::World(WorldFact::RunStarted { run }) = &event.fact else { return None };
+        let run = RunFacts { text: scenario::run_text(&self.text), ..RunFacts::clone(run) };
+        Some(Event { fact: Fact::World(WorldFact::RunStarted { run: run.into() }), ..event.clone() })
     }
 }
 

@@ -188,7 +188,7 @@ impl Live {
     pub fn finish_recording(&mut self) -> Option<Result<Recorded, String>> {
         self.observe_events(&mut |_| false);
         let writer = self.writer.take()?;
-        let (path, text) = (writer.path.clone(), self.save());
+        let (path, text) = (writer.path.clone(), crate::scenario::run_text(&self.save()));
         let finished = writer.finish(&mut self.world, text);
         self.world.forget_inputs();
         Some(finished.map_err(|why| unwritable(&path, &why)))

@@ -24,6 +24,7 @@ mod reader;
 
 pub(crate) use format::canonical::run_text;
 pub(crate) use format::limits::FAULTS_MAX;
+pub(crate) use format::passwords::without_passwords;
 pub(crate) use reader::amount::{time as read_time, time_text};
 use reader::chaos::CHAOS_KINDS;
 pub(crate) use reader::client_names::is_reserved;

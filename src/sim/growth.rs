@@ -12,7 +12,7 @@ use super::process::ProcessIndex;
 use super::setup::Setup;
 use super::world::World;
 use crate::event::FaultIndex;
-use crate::scenario::Scenario;
+use crate::scenario::{Scenario, run_text};
 use crate::time::Instant;
 
 impl World {
@@ -20,7 +20,8 @@ impl World {
     /// all existing processes with their current IDs.
     pub(crate) fn grow(&mut self, scenario: &Scenario, from: Instant) {
         assert!(from > self.now, "anything added to a running simulation must be scheduled in the future");
-        self.outside.inputs.note(|| WorldInput::Grow { text: scenario.text.clone(), from });
+        // An injected fault is copied verbatim into the text, so omit the comments, which could contain a password.
+        self.outside.inputs.note(|| WorldInput::Grow { text: run_text(&scenario.text), from });
         let setup = Arc::new(Setup::new(scenario));
         let known = self.slots.0.len();
         self.slots.0.extend(setup.slots().0.into_iter().skip(known));

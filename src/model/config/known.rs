@@ -61,6 +61,21 @@ pub fn rows(owner: Owner) -> impl Iterator<Item = Row> {
 /// The text that is stored in place of a sensitive value. Kafka prints the same text in its logs.
 pub const HIDDEN: &str = "[hidden]";
 
+/// The configuration keys that have the type `password` in a broker or a client.
+pub static PASSWORDS: LazyLock<Vec<&str>> = LazyLock::new(|| {
+    let all = [Owner::Broker, Owner::Producer, Owner::Consumer].into_iter().flat_map(rows);
+    let mut names: Vec<&str> = all.filter(|row| row.kind == "password").map(|row| row.name).collect();
+    names.sort_unstable();
+    names.dedup();
+    names
+});
+
+/// Returns whether a setting holds a password. The setting may have a prefix, such as `listener.name.internal.` or `producer.p1.`.
+#[must_use]
+pub fn is_password(setting: &str) -> bool {
+    PASSWORDS.iter().any(|name| setting.strip_suffix(name).is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('.')))
+}
+
 /// Returns whether the value of a broker configuration key must not be disclosed. This applies to passwords, also with a listener
 /// prefix, and to unknown keys, because a plugin may use such a key for a password. Source: `KafkaConfig.maybeSensitive`.
 #[must_use]

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use crate::choice::Luck;
 use crate::client::admin::AdminSetup;
+use crate::config::known::{HIDDEN, is_password};
 use crate::config::{Profile, Value};
 use crate::encoding::read_text;
 use crate::scenario::changes::settings::{Given, Settings};
@@ -14,6 +15,7 @@ use crate::scenario::error::{Read, ScenarioError, SourceText};
 use crate::scenario::format::canonical::normalized;
 use crate::scenario::format::document::{KeyItem, ReadTable, parse};
 use crate::scenario::format::limits;
+use crate::scenario::format::passwords::hide_passwords;
 use crate::scenario::format::tables::{EDITION_MAX, SCENARIO};
 use crate::scenario::parts::geography::Geography;
 use crate::scenario::parts::model::{Expectation, Functions, Scenario, ScenarioKind};
@@ -126,6 +128,11 @@ pub(in crate::scenario) fn read_drawn(text: &str, file: &str, settings: &[(Strin
 fn read_parts(text: &str, file: &str, settings: &[(String, String)], tries_all: bool) -> Read<Scenario> {
     let source = SourceText::new(file, text);
     let document = parse(source)?;
+    if let Some(hidden) = hide_passwords(text, document.get_ref()) {
+        return read_parts(&hidden, file, settings, tries_all);
+    }
+    let hidden = |(key, value): &(String, String)| (key.clone(), if is_password(key) { HIDDEN.to_owned() } else { value.clone() });
+    let settings: Vec<(String, String)> = settings.iter().map(hidden).collect();
     let root = ReadTable::open(source, document.get_ref(), document.span(), &SCENARIO)?;
     let written: Vec<String> = settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
     let given: Vec<Given<'_>> = settings.iter().zip(&written).map(|((key, value), text)| from_command(key, value, text)).collect();
@@ -142,7 +149,7 @@ fn read_parts(text: &str, file: &str, settings: &[(String, String)], tries_all: 
     root.close();
     text.clone_into(&mut scenario.text);
     file.clone_into(&mut scenario.file);
-    (scenario.settings, scenario.vary) = (settings.to_vec(), vary);
+    (scenario.settings, scenario.vary) = (settings, vary);
     Ok(scenario)
 }
 

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use clap::{Args, ValueEnum};
 use tribunal::choice::Luck;
+use tribunal::config::known;
 use tribunal::event::Event;
 use tribunal::ids::Step;
 use tribunal::live::replay::is_session_file;
@@ -308,7 +309,9 @@ pub(crate) fn seeds(text: &str) -> Result<std::ops::Range<u64>, String> {
 
 fn setting(text: &str) -> Result<(String, String), String> {
     let (key, value) = text.split_once('=').ok_or_else(|| format!("invalid setting `{text}`: expected KEY=VALUE"))?;
-    Ok((key.trim().to_owned(), value.trim().to_owned()))
+    // Settings are repeated in reports and in results files.
+    let value = if known::is_password(key.trim()) { known::HIDDEN } else { value.trim() };
+    Ok((key.trim().to_owned(), value.to_owned()))
 }
 
 /// Returns the records that match the argument of `--follow`.

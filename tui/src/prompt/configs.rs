@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use tribunal::config::known::storable;
 use tribunal::config::{BrokerConfig, ConfigError, Lookup, Owner, Profile, TopicConfig};
 use tribunal::error::ErrorCode;
 use tribunal::ids::ProcessId;
@@ -187,6 +188,9 @@ fn alter(live: &mut Live, resource: &ConfigOwner, set: &[(String, String)], dele
         return Err(CommandError::invalid("specify at least one key to set or delete"));
     }
     resource.check_name()?;
+    // Hide the passwords first, so that no error message can quote them.
+    let stored = |(key, value): &(String, String)| (key.clone(), storable(resource.owner(), key, value).to_owned());
+    let set: &[(String, String)] = &set.iter().map(stored).collect::<Vec<_>>();
     if set.iter().any(|(key, _)| deleted.contains(key)) {
         return Err(CommandError::invalid("Error due to duplicate config keys: the same key cannot be both set and deleted"));
     }
@@ -200,10 +204,7 @@ fn alter(live: &mut Live, resource: &ConfigOwner, set: &[(String, String)], dele
     // sends two requests.
     check_deleted(resource, deleted)?;
     if !set.is_empty() {
-        let pairs: String = set
-            .iter()
-            .map(|(key, value)| format!(" {key}={}", tribunal::config::known::storable(resource.owner(), key, value)))
-            .collect();
+        let pairs: String = set.iter().map(|(key, value)| format!(" {key}={value}")).collect();
         admin::request(live, &format!("set {resource}{pairs}"), &resource.subject(), ErrorCode::InvalidConfig)
             .map_err(|error| explained(error, resource, set))?;
     }

@@ -11,6 +11,7 @@ mod former_names;
 mod histories;
 mod learn;
 mod open;
+mod passwords;
 mod regions;
 mod results_files;
 mod run_report;

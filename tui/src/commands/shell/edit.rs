@@ -53,7 +53,6 @@ impl LineEditor {
     pub(in crate::commands) fn open() -> rustyline::Result<Self> {
         let mut editor = Editor::with_config(rustyline::Config::default())?;
         editor.set_completion_type(CompletionType::List);
-        editor.set_auto_add_history(true);
         editor.set_max_history_size(HISTORY_MAX)?;
         let history = history_file();
         // Ignore errors, because the shell works without a history.
@@ -65,7 +64,10 @@ impl LineEditor {
         self.editor.set_helper(Some(LineHelper(completer)));
         match self.editor.readline(prompt) {
             Ok(line) => {
-                self.save_history();
+                if !may_contain_password(&line) {
+                    self.editor.add_history_entry(line.as_str())?;
+                    self.save_history();
+                }
                 Ok(Edited::Line(line))
             }
             Err(ReadlineError::Interrupted) => Ok(Edited::Cancelled),
@@ -81,6 +83,11 @@ impl LineEditor {
             let _ = self.editor.append_history(file);
         }
     }
+}
+
+/// Returns whether a line must be kept out of the history file. `password=` also covers SCRAM credentials.
+fn may_contain_password(line: &str) -> bool {
+    line.contains("password=") || tribunal::config::known::PASSWORDS.iter().any(|key| line.contains(key))
 }
 
 /// Returns the path of the history file in the user's state directory, which is `$XDG_STATE_HOME`, `%LOCALAPPDATA%` on Windows, or

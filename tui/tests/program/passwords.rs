@@ -1,0 +1,126 @@
+//! Tests that the value of a password setting appears in no output of any command.
+
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::json;
+
+use crate::secured::file_contains;
+use crate::serve::{Served, order};
+
+const SECRET: &str = "MARKER-4711";
+
+/// A scenario that loses a record and has a password in every place that accepts a setting.
+const SCENARIO: &str = r#"
+name = "passwords"
+duration = "4s"
+
+[cluster]
+brokers = 1
+config = { "ssl.key.password" = "MARKER-4711", "ssl.keystore.key" = """
+MARKER-4711
+MARKER-4711""" }
+
+[[topics]]
+name = "orders"
+
+[[producers]]
+id = "p1"
+topic = "orders"
+load = { from = "1s", until = "2s", rate = 10 }
+
+[producers.config]
+"sasl.jaas.config" = 'PlainLoginModule required username="shop" password="MARKER-4711";'
+
+[[consumers]]
+id = "c1"
+group = "packers"
+topics = ["orders"]
+config = { "ssl.truststore.password" = "MARKER-4711" }
+
+[[admin]]
+at = "1s"
+do = "set broker b1 ssl.keystore.password=MARKER-4711"
+
+[[faults]]
+at = "2.5s"
+replace-disk = "b1"
+restart-after = "100ms"
+
+[[vary]]
+setting = "consumer.c1.ssl.key.password"
+values = ["MARKER-4711-a", "MARKER-4711-b"]
+
+[[rules]]
+name = "another password"
+set = { "ssl.key.password" = "MARKER-4711-c" }
+"#;
+
+/// Runs a command in `folder`, checks that its output does not contain the secret, and returns the output.
+fn run(folder: &Path, line: &str) -> String {
+    let done = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(line.split(' ')).current_dir(folder).output().expect("it runs");
+    let output = String::from_utf8([done.stdout, done.stderr].concat()).expect("it prints UTF-8");
+    assert!(matches!(done.status.code(), Some(0 | 1)) && !output.contains(SECRET), "{line}: {output}");
+    output
+}
+
+#[test]
+fn no_output_contains_the_value_of_a_password_setting() {
+    let root = tempfile::tempdir().expect("there is room");
+    let (scenario, folder) = (root.path().join("s.toml"), root.path().join("out"));
+    std::fs::write(&scenario, SCENARIO).expect("the directory is writable");
+    std::fs::create_dir(&folder).expect("the directory is writable");
+    for line in [
+        "run ../s.toml --trace run.trace --set producer.p1.ssl.key.password=MARKER-4711",
+        "run ../s.toml --json --set producer.p1.ssl.key.password=MARKER-4711",
+        "explore ../s.toml --seeds 0..2 --results results.jsonl --set producer.p1.ssl.key.password=MARKER-4711",
+        "shrink ../s.toml --output small.toml",
+        "check run.trace",
+        "test ../s.toml --record test.trace --session test.session -- true",
+    ] {
+        run(&folder, line);
+    }
+
+    let [session, trace] = ["serve.session", "serve.trace"].map(|name| folder.join(name).display().to_string());
+    let cluster = root.path().join("cluster.toml");
+    std::fs::write(&cluster, SCENARIO.split("[[producers]]").next().expect("it has a cluster")).expect("the directory is writable");
+    let (mut served, control) = Served::with_control(&[&cluster.display().to_string(), "--session", &session]);
+    for request in [
+        json!({ "command": format!("kafka-configs.sh --alter --broker 1 --add-config 'sasl.jaas.config=Module required {SECRET}'") }),
+        json!({ "fault": format!("pause = \"b1\" # ssl.key.password={SECRET}\nresume-after = \"1ms\"") }),
+        json!({ "command": format!("save {trace}") }),
+    ] {
+        let response = order(&control, &request.to_string());
+        assert!(response.get("ok") == Some(&true.into()) && !response.to_string().contains(SECRET), "{response}");
+    }
+    served.stop();
+
+    for session in ["test.session", "serve.session"] {
+        let output = run(&folder, &format!("replay {session} --trace {session}.trace"));
+        assert!(output.contains("the replay produced the same"), "{output}");
+    }
+    let files: Vec<_> = std::fs::read_dir(&folder).expect("it exists").map(|entry| entry.expect("it is readable").path()).collect();
+    assert_eq!(files.len(), 9, "{files:?}");
+    for file in files {
+        // A shrunk scenario keeps only the settings that its failure needs.
+        assert!(!file_contains(&file, SECRET) && (file_contains(&file, "[hidden]") || file.ends_with("small.toml")), "{file:?}");
+    }
+}
+
+#[test]
+fn hiding_a_password_keeps_the_line_numbers() {
+    let scenario = tribunal::Scenario::read(SCENARIO, "s.toml").expect("it is valid");
+    let line_of_faults = |text: &str| text.lines().position(|line| line == "[[faults]]");
+    assert!(!scenario.text.contains(SECRET));
+    assert_eq!(line_of_faults(&scenario.text), line_of_faults(SCENARIO));
+}
+
+#[test]
+fn a_session_that_contains_a_password_still_replays() {
+    let session = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/password-bcc4cc59.session");
+    let folder = tempfile::tempdir().expect("there is room");
+    std::fs::copy(&session, folder.path().join("old.session")).expect("the directory is writable");
+    let output = run(folder.path(), "replay old.session --trace new.trace");
+    assert!(output.contains("the replay produced the same"), "{output}");
+    assert!(file_contains(session, SECRET) && !file_contains(folder.path().join("new.trace"), SECRET));
+}
