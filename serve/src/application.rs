@@ -117,6 +117,9 @@ impl Gate for Watched {
         }
         seen.applications.observe(event, self.host.last_sender());
         seen.refusals.observe(event);
+        if matches!(event.fact, Fact::Network(NetworkFact::ClientAuthenticated { .. } | NetworkFact::TokenRefused { .. })) {
+            seen.refusals.token_file_users.clone_from(&self.host.token_file_users());
+        }
         seen.is_cut_short |= !self.host.is_recording();
         seen.applications.set_cut_short(!self.host.is_recording());
     }

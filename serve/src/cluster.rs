@@ -11,7 +11,7 @@ use tribunal::node::NodeSetup;
 use tribunal::replica::{Partition, Partitions};
 use tribunal::security::{Identity, Operation, ResourceKind};
 use tribunal::sim::world::World;
-use tribunal::time::Duration;
+use tribunal::time::{Duration, Timestamp};
 use tribunal_wire::Uuid;
 
 use crate::endpoints::Endpoints;
@@ -35,6 +35,7 @@ pub(crate) struct BrokerCluster<'w> {
     local: IpAddr,
     /// The client's identity, or `None` if the cluster has no security.
     pub client: Option<&'w Identity>,
+    world: &'w World,
 }
 
 /// Kafka's topic IDs are random, but a simulated topic ID is this prefix followed by the topic's internal numeric ID.
@@ -75,7 +76,14 @@ impl<'w> BrokerCluster<'w> {
         let setup = node.setup();
         let (variants, file) = (&setup.variants, (&setup.config, &setup.topic_defaults));
         let (image, config, replicas) = (machine.image(), machine.config(), machine.partitions());
-        Some(Self { me: broker, image, config, setup, variants, file, replicas, host, endpoints, local, client })
+        Some(Self { me: broker, image, config, setup, variants, file, replicas, host, endpoints, local, client, world })
+    }
+
+    /// Returns the time against which the broker checks tokens, which is the real time plus the broker's clock skew. The simulated
+    /// clocks are unsuitable, because they can be seconds ahead of the clock on which a client bases its tokens and its refreshes.
+    pub fn token_clock(&self) -> Timestamp {
+        let skew = self.world.wall_of(Some(ProcessId::Broker(self.me))).0.saturating_sub(self.world.wall_of(None).0);
+        Timestamp(crate::now().0.saturating_add(skew))
     }
 
     /// Computes the controller's response without applying any change, for validate-only requests.

@@ -52,6 +52,7 @@ pub use parts::model::{
     ClockSpec, Cluster, Comparison, ConsumerSpec, CountSpec, DiskSpec, Expectation, Functions, Load, NetworkSpec, ProducerSpec,
     Promise, RuleBlock, Scenario, ScenarioKind, ServerSpec, ServiceSpec, Vary,
 };
+pub(crate) use parts::security_model::TokenSpec;
 pub use parts::security_model::{Holder, Security, SecurityFault, UserSpec, Validity};
 pub(crate) use parts::trigger_match::{ActionCounter, RecordCounter};
 pub use reader::answers::{ANSWERED_APIS, WITH_GROUP, WITH_TOPICS};

@@ -6,7 +6,8 @@
 //! failed connection attempt.
 //!
 //! Invariant: a connection is authenticated once. The connection stays open after its certificates expire or its password changes,
-//! unless `connections.max.reauth.ms` requires reauthentication.
+//! unless `connections.max.reauth.ms` requires reauthentication. A session that was authenticated with a token also ends when the
+//! token expires (see `tokens`).
 //!
 //! Kafka differs: Kafka's Java clients report an authentication failure to the application, which usually exits. Simulated clients
 //! retry instead, as librdkafka does. Simulated servers and the operator need no password and have all permissions. The simulator
@@ -19,6 +20,7 @@ use super::inputs::WorldInput;
 use super::network::Flight;
 use super::process::ProcessIndex;
 use super::retransmission::Way;
+use super::tokens::UserToken;
 use super::world::World;
 use crate::context::Command;
 use crate::controller::records::MetadataRecord;
@@ -43,6 +45,7 @@ pub(super) struct Handshakes {
     certificates: SortedMap<Holder, Validity>,
     /// The password that clients currently send, for each user whose password has changed.
     passwords: SortedMap<String, Secret>,
+    pub(super) tokens: Vec<UserToken>,
     sessions: SortedMap<ConnectionNumber, Session>,
     sweep_at: usize,
     /// The pairs of processes for which certificate validation has failed since their last successful connection. In each pair, the
@@ -74,7 +77,7 @@ pub(super) fn first_records(security: &Security) -> Vec<MetadataRecord> {
 }
 
 impl Handshakes {
-    pub(super) fn of(scenario: &Scenario) -> Option<Box<Self>> {
+    pub(super) fn of(scenario: &Scenario, seed: u64) -> Option<Box<Self>> {
         let cluster = &scenario.cluster;
         let has_authorizer = cluster.config.has_authorizer() || cluster.servers.iter().any(|server| server.config.has_authorizer());
         if !has_authorizer
@@ -89,6 +92,7 @@ impl Handshakes {
             start_us: operator.map_or(0, |clock| clock.offset_us),
             certificates: scenario.security.certificates.iter().cloned().collect(),
             passwords: SortedMap::new(),
+            tokens: scenario.tokens(seed).into_iter().map(UserToken::new).collect(),
             sessions: SortedMap::new(),
             sweep_at: SESSIONS_KEPT,
             refusals: SortedSet::new(),
@@ -170,19 +174,25 @@ impl World {
         }
         let client = self.id(flight.from);
         let is_judged = matches!(client, ProcessId::Client(_)) && flight.from != self.setup.admin();
-        let peer = self
-            .handshakes
-            .as_ref()
-            .filter(|_| is_judged)
-            .map(|all| Arc::new(all.login_of(client, self.setup.name_at(flight.from))));
-        let has_password = peer.as_ref().is_some_and(|peer| matches!(peer.login, Some(Login::Password(..))));
-        let lasts = self
-            .setup
-            .server_config(flight.to)
-            .map(|config| config.max_reauth)
-            .filter(|lasts| has_password && *lasts > Duration::ZERO);
+        let mut peer =
+            self.handshakes.as_ref().filter(|_| is_judged).map(|all| all.login_of(client, self.setup.name_at(flight.from)));
+        let token_lasts = peer.as_mut().and_then(|peer| self.present_token(peer, flight.to));
+        let uses_sasl = peer.as_ref().is_some_and(|peer| matches!(peer.login, Some(Login::Password(..) | Login::Token)));
+        let max_reauth = self.setup.server_config(flight.to).map(|config| config.max_reauth);
+        let lasts = max_reauth.filter(|lasts| uses_sasl && *lasts > Duration::ZERO).into_iter().chain(token_lasts).min();
+        let peer = peer.map(Arc::new);
         self.begin_session(flight.connection, peer.clone(), lasts.map(|lasts| self.now.plus(lasts)));
         Ok(peer)
+    }
+
+    /// Replaces a client's password with the current token, if its user has tokens. Returns the token's remaining lifetime by the
+    /// server's clock.
+    fn present_token(&self, peer: &mut Peer, server: ProcessIndex) -> Option<Duration> {
+        let (all, (issued, expires)) = (self.handshakes.as_ref()?, self.token_of(peer.identity.user())?);
+        let [issued, expires] = [issued, expires].map(|at| all.dated(i64::try_from(at.0).unwrap_or(i64::MAX)));
+        let now = self.slots[server].clock.wall(self.now);
+        peer.login = Some(Login::of_token(Some(issued), expires, now));
+        Some(Duration::from_millis(u64::try_from(expires.0.saturating_sub(now.0)).unwrap_or(0)))
     }
 
     /// Marks a connection's credentials as received by the server, so that later requests omit them.
@@ -233,7 +243,7 @@ impl World {
         None
     }
 
-    /// Closes a connection whose certificate or password was rejected. `cause` is the step of the event that reports the rejection.
+    /// Closes a connection whose credentials were rejected. `cause` is the step of the event that reports the rejection.
     pub(super) fn refuse_connection(&mut self, number: ConnectionNumber, cause: Step) {
         let refused = Session { peer: None, ends: None, is_refused: true, is_stale: false };
         self.handshakes.iter_mut().for_each(|all| drop(all.sessions.insert(number, refused.clone())));
@@ -251,6 +261,7 @@ impl World {
             SecurityFault::ChangePassword(user) => {
                 AlterUserScramCredentialsRequest { changes: CredentialChange::all(user, Some(secret_of(fault))) }.into()
             }
+            SecurityFault::TokenOutage(user) => return self.begin_token_outage(fault, user, trail),
             SecurityFault::RenewCertificates(holders) => {
                 let from_us = i64::try_from(self.now.0).unwrap_or(i64::MAX);
                 let validity = Validity { from_us, until_us: from_us.saturating_add(Validity::USUAL_US) };
@@ -271,6 +282,7 @@ impl World {
             SecurityFault::ChangePassword(user) => {
                 self.handshakes.iter_mut().for_each(|all| _ = all.passwords.insert(user.clone(), secret_of(fault)));
             }
+            SecurityFault::TokenOutage(user) => self.end_token_outage(fault, user),
             SecurityFault::RenewCertificates(_) => {}
         }
     }

@@ -50,6 +50,7 @@ mod script;
 mod service;
 mod setup;
 mod startup;
+mod tokens;
 pub mod world;
 
 pub use crate::compat::sim::*;

@@ -163,7 +163,7 @@ impl World {
             startup: Startup::new(scenario),
             events: EventLog::new(),
             outside: Outside::default(),
-            handshakes: Handshakes::of(scenario),
+            handshakes: Handshakes::of(scenario, seed),
             process_changes: Vec::new(),
             turns: 0,
             is_over: false,
@@ -180,6 +180,7 @@ impl World {
             world.set_script_timer(index);
         }
         world.schedule_expiries();
+        world.schedule_tokens();
         for fault in &scenario.faults {
             world.add_fault(fault.clone());
         }

@@ -1,9 +1,9 @@
-//! End-to-end tests of users, ACLs, passwords and certificates. Individual authorizer decisions are tested in
+//! End-to-end tests of users, ACLs, passwords, tokens and certificates. Individual authorizer decisions are tested in
 //! `machines/authorizer`, and the errors that real clients receive are tested in `clients/security`.
 #![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
 
 use tribunal::check::{Checks, Status};
-use tribunal::event::{ControllerFact, Event, Fact, NetworkFact, WorldFact};
+use tribunal::event::{ControllerFact, Event, Fact, FaultFact, NetworkFact, WorldFact};
 use tribunal::scenario::Scenario;
 use tribunal::trace::cause;
 use tribunal::trial::{Outcome, Trial};
@@ -42,9 +42,13 @@ fn acked_and_processed(outcome: &Outcome) -> (u64, u64) {
 }
 
 fn first_refusal(outcome: &Outcome) -> Option<&Event> {
-    use NetworkFact::{AccessDenied, CertificateRefused, LoginRefused};
-    let is_refusal =
-        |event: &&Event| matches!(event.fact, Fact::Network(AccessDenied { .. } | LoginRefused { .. } | CertificateRefused { .. }));
+    use NetworkFact::{AccessDenied, CertificateRefused, LoginRefused, TokenRefused};
+    let is_refusal = |event: &&Event| {
+        matches!(
+            event.fact,
+            Fact::Network(AccessDenied { .. } | LoginRefused { .. } | CertificateRefused { .. } | TokenRefused { .. })
+        )
+    };
     outcome.events().iter().find(is_refusal)
 }
 
@@ -132,4 +136,71 @@ fn a_clock_that_is_behind_refuses_a_new_certificate() {
     assert_eq!(run(new, &[]).counts.acked, 10);
     let behind = run(&format!("{new}faults = [{{ at = \"1ms\", clock-jump = {{ process = \"p1\", by = \"-5min\" }} }}]"), &[]);
     assert!(behind.counts.acked == 0 && first_refusal(&behind).is_some());
+}
+
+const TOKENS: (&str, &str) = ("user.shop.token-lifetime", "4s");
+
+fn times_of(outcome: &Outcome, name: &str) -> Vec<u64> {
+    let events = outcome.events().iter().filter(|event| matches!(&event.fact, Fact::World(fact) if fact.name() == name));
+    events.map(|event| event.at.0 / 1_000).collect()
+}
+
+#[test]
+fn a_client_that_refreshes_its_token_is_never_rejected() {
+    let outcome = run("", &[TOKENS]);
+    assert_eq!((acked_and_processed(&outcome), first_refusal(&outcome)), ((10, 10), None));
+    assert_eq!(times_of(&outcome, "TokenRefreshed"), [3_200, 6_400, 9_600]);
+}
+
+#[test]
+fn an_expired_token_ends_open_connections_and_the_verdict_names_it() {
+    let outcome = run("expect = { counts = { acked = \">= 10\" } }", &[TOKENS, ("user.shop.token-refresh", "false")]);
+    assert_eq!((outcome.counts.acked, times_of(&outcome, "TokenExpired")), (4, vec![4_000]));
+    assert!(refusal_is_explained_by(&outcome, |fact| matches!(fact, Fact::World(WorldFact::TokenExpired { .. }))));
+    assert!(outcome.verdict.conclusion().contains("the token of shop expired"), "{}", outcome.verdict);
+}
+
+#[test]
+fn an_outage_of_the_identity_provider_matters_only_if_it_outlasts_the_token() {
+    let outage = |end: &str| {
+        let shop = SHOP.replace(r#"name = "shop", "#, r#"name = "shop", token-lifetime = "4s", "#);
+        let text = format!(r#"{shop}faults = [{{ at = "3s", token-outage = "shop", {end} }}]"#);
+        Trial::of(&Scenario::read(&text, "shop.toml").expect("it is valid")).run(1)
+    };
+    let short = outage(r#"heal-after = "900ms""#);
+    assert_eq!((short.counts.acked, first_refusal(&short), times_of(&short, "TokenRefreshFailed")), (10, None, vec![3_200]));
+    let long = outage(r#"heal-after = "2s""#);
+    assert_eq!((long.counts.acked, times_of(&long, "TokenExpired")), (10, vec![4_000]));
+    assert!(refusal_is_explained_by(&long, |fact| matches!(fact, Fact::Fault(FaultFact::FaultStruck { .. }))));
+    assert!(long.verdict.is_passed() && !long.verdict.conclusion().contains("token"), "{}", long.verdict);
+    assert_eq!(outage(r#"heal = "never""#).counts.acked, 4);
+}
+
+#[test]
+fn a_broker_checks_a_token_against_its_own_clock() {
+    for by in ["5min", "-5min"] {
+        let outcome = run(&format!("faults = [{{ at = \"1s\", clock-jump = {{ process = \"b1\", by = \"{by}\" }} }}]"), &[TOKENS]);
+        assert!(outcome.counts.acked < 10 && times_of(&outcome, "TokenExpired").is_empty(), "{by}");
+        assert!(refusal_is_explained_by(&outcome, |fact| matches!(fact, Fact::World(WorldFact::ClockJumped { .. }))), "{by}");
+    }
+}
+
+#[test]
+fn vary_selects_the_lifetime_of_a_token() {
+    let outcome = run(r#"vary = [{ setting = "user.shop.token-lifetime", values = ["10s"] }]"#, &[]);
+    assert_eq!(times_of(&outcome, "TokenRefreshed"), [8_000]);
+}
+
+#[test]
+fn invalid_token_settings_are_rejected() {
+    for (keys, more, expected) in [
+        (r#"token-lifetime = "10ms","#, "", "between 1s and 365d"),
+        ("token-refresh = false,", "", "requires `token-lifetime`"),
+        ("", r#"faults = [{ at = "1s", token-outage = "shop", heal = "never" }]"#, "does not authenticate with a token"),
+        (r#"token-lifetime = "1s","#, r#"certificates = [{ of = "shop" }]"#, "both a certificate and"),
+    ] {
+        let text = SHOP.replace(r#"name = "shop", "#, &format!(r#"name = "shop", {keys} "#)) + more;
+        let error = Scenario::read(&text, "shop.toml").expect_err("it is invalid").to_string();
+        assert!(error.contains(expected), "{error}");
+    }
 }

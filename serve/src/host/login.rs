@@ -1,5 +1,7 @@
 //! Passes each client's identity to the simulator, and reports rejected clients to the user.
 
+use std::cell::Ref;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tribunal::event::Event;
@@ -35,6 +37,11 @@ impl ClientConnection {
 }
 
 impl Host {
+    /// Returns the users whose clients have presented a token from the user's token file.
+    pub(crate) fn token_file_users(&self) -> Ref<'_, BTreeSet<String>> {
+        self.security.token_file_users.borrow()
+    }
+
     /// Performs one authentication step. Each response waits for a round trip to the broker, so clients cannot authenticate with a
     /// paused or partitioned broker.
     pub(super) fn follow_login(&mut self, token: usize, step: SaslStep, address: Address, world: &mut World) -> Result<(), End> {

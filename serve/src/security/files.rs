@@ -6,6 +6,7 @@
 //! | `ca.pem` | the CA certificate that signed all other certificates |
 //! | `control.token` | the token of the control port, if that port is open |
 //! | `USER.password` | the password, without a trailing newline |
+//! | `USER.jwt` | the current OAuth bearer token, if the user has tokens instead of a password |
 //! | `USER.crt`, `USER.key`, `USER.keystore.pem` | the user's certificate, the private key, and both combined for Java |
 //! | `USER.properties`, `USER.conf` | the complete settings for Java clients and for librdkafka; named `client.properties` and `client.conf` if there are no users |
 //!
@@ -16,9 +17,10 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use tribunal::encoding::read_text;
+use tribunal::time::Duration;
 
 use super::tls::UserCertificate;
-use super::{Protected, Protocol};
+use super::{OAUTHBEARER, Protected, Protocol};
 
 /// The marker file that identifies a directory managed by this module.
 const MARK: &str = ".tribunal";
@@ -54,6 +56,12 @@ impl UserFiles {
             properties: own("properties"),
             conf: own("conf"),
         }
+    }
+
+    /// Returns the path of the user's current OAuth bearer token.
+    #[must_use]
+    pub fn token(&self) -> PathBuf {
+        self.password.with_extension("jwt")
     }
 }
 
@@ -127,6 +135,22 @@ impl ClientFolder {
             &format!("sasl.mechanism={mechanism}\nsasl.username={user}\nsasl.password={password}\n"),
         )?;
         write(&files.password, password)
+    }
+
+    /// Writes a user's token. The settings make each library create and refresh its own unsecured tokens with the same lifetime,
+    /// because neither library can reread an unsecured token from a file without a callback.
+    pub fn write_token(&self, user: &str, token: &str, lifetime: Duration) -> Result<(), String> {
+        let (files, seconds) = (UserFiles::of(&self.path, Some(user)), lifetime.as_millis().div_ceil(1_000));
+        let java = format!(
+            "sasl.mechanism={OAUTHBEARER}\nsasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule \
+             required unsecuredLoginStringClaim_sub=\"{user}\" unsecuredLoginLifetimeSeconds=\"{seconds}\";\n"
+        );
+        let librdkafka = format!(
+            "sasl.mechanism={OAUTHBEARER}\nenable.sasl.oauthbearer.unsecure.jwt=true\nsasl.oauthbearer.config=principal={user} \
+             lifeSeconds={seconds}\n"
+        );
+        self.write_settings(&files, &java, &librdkafka)?;
+        write(&files.token(), token)
     }
 
     pub fn write_certificate(&self, user: &str, UserCertificate { certificate, key }: &UserCertificate) -> Result<(), String> {

@@ -4,25 +4,29 @@
 //! * `sasl` authenticates a connection, `scram` implements the SCRAM computations, and `vault` maps the simulator's password IDs to
 //!   real passwords.
 //! * `tls` issues certificates and runs TLS on a socket, `files` writes the client files, and [`refusals`] tracks rejected clients.
+//! * `oauth` parses and issues OAuth bearer tokens.
 //! * `control` holds the token of the control port.
 //!
 //! Invariant: passwords leave this module only through the clients' credential files, which are readable only by the file owner.
 
 mod control;
 mod files;
+mod oauth;
 pub mod refusals;
 pub(crate) mod sasl;
 pub(crate) mod scram;
 pub(crate) mod tls;
 pub(crate) mod vault;
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use tribunal::ids::{BrokerId, ProcessId};
 use tribunal::scenario::Holder;
 use tribunal::security::Secret;
 use tribunal::sim::world::World;
+use tribunal::time::Instant;
 
 pub use control::ControlToken;
 use files::ClientFolder;
@@ -33,6 +37,8 @@ use vault::Vault;
 
 /// The broker configuration key that lists the enabled SASL mechanisms.
 pub const MECHANISMS_KEY: &str = "sasl.enabled.mechanisms";
+/// The name of the SASL mechanism for OAuth bearer tokens.
+pub const OAUTHBEARER: &str = "OAUTHBEARER";
 
 /// The security options for the brokers' ports.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,7 +97,7 @@ impl Protocol {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Protected {
     pub protocol: Protocol,
-    /// The value of `sasl.mechanism` in the client files.
+    /// The value of `sasl.mechanism` in the client files of the users who have a password.
     pub mechanism: &'static str,
     pub users: Vec<String>,
 }
@@ -106,6 +112,10 @@ pub(crate) struct PortSecurity {
     folder: Option<ClientFolder>,
     /// The password most recently written to each user's files.
     written: BTreeMap<String, Option<Secret>>,
+    /// The simulated time at which the token in each user's file was issued.
+    tokens: BTreeMap<String, Instant>,
+    /// The users whose clients have presented a token from the user's file.
+    pub token_file_users: RefCell<BTreeSet<String>>,
 }
 
 impl PortSecurity {
@@ -132,7 +142,20 @@ impl PortSecurity {
             (true, false) => Protocol::SaslSsl,
             (false, false) => Protocol::SaslPlaintext,
         };
-        let mechanisms = Mechanism::enabled(mechanisms)?;
+        let has_token = |user: &String| world.token_of(user).is_some();
+        let mechanisms = Mechanism::enabled(mechanisms, written.keys().any(has_token))?;
+        for user in written.keys() {
+            let is_usable = |mechanism: &Mechanism| (*mechanism == Mechanism::OAuthBearer) == has_token(user);
+            if has_token(user) && !protocol.has_sasl() {
+                return Err(format!(
+                    "user `{user}` has a `token-lifetime`, but tokens cannot be combined with client certificates"
+                ));
+            }
+            if protocol.has_sasl() && !mechanisms.iter().any(is_usable) {
+                let needed = if has_token(user) { OAUTHBEARER } else { "PLAIN or SCRAM, or a `token-lifetime`" };
+                return Err(format!("{MECHANISMS_KEY} has no mechanism for user `{user}`, who needs {needed}"));
+            }
+        }
         let mechanism = mechanisms.iter().copied().max().map_or("", Mechanism::name);
         let folder = ClientFolder::open(
             &protection.folder,
@@ -147,7 +170,7 @@ impl PortSecurity {
         if let Some(authority) = &authority {
             folder.write_authority(&authority.pem())?;
         }
-        let mut security = Self { protocol, mechanisms, vault, authority, folder: Some(folder), written };
+        let mut security = Self { protocol, mechanisms, vault, authority, folder: Some(folder), written, ..Self::default() };
         security.follow(world, &mut std::iter::empty())?;
         Ok(security)
     }
@@ -156,7 +179,7 @@ impl PortSecurity {
         self.folder.as_ref().map(|folder| folder.protected.clone()).unwrap_or_default()
     }
 
-    /// Rewrites a user's credential files if a fault has changed the password or certificate. Also updates the clocks that brokers
+    /// Rewrites a user's credential files if the password, token or certificate has changed. Also updates the clocks that brokers
     /// use to validate certificates.
     pub fn follow(&mut self, world: &World, brokers: &mut dyn Iterator<Item = BrokerId>) -> Result<(), String> {
         let Some(folder) = &self.folder else { return Ok(()) };
@@ -164,6 +187,14 @@ impl PortSecurity {
             brokers.for_each(|broker| authority.set_clock(broker, world.wall_of(Some(ProcessId::Broker(broker)))));
         }
         for (user, written) in &mut self.written {
+            if let Some((issued, expires)) = world.token_of(user) {
+                if self.tokens.insert(user.clone(), issued) != Some(issued) {
+                    // Tokens are dated by the real clock (see `BrokerCluster::token_clock`).
+                    let (start, lifetime) = (crate::now().minus(world.now().since(issued)), expires.since(issued));
+                    folder.write_token(user, &oauth::issue(user, start, start.plus(lifetime)), lifetime)?;
+                }
+                continue;
+            }
             match &mut self.authority {
                 Some(authority) if self.protocol == Protocol::MutualSsl => {
                     if let Some(certificate) = authority.renew_user(user, world)? {

@@ -1,9 +1,9 @@
-//! Tracks the clients that the cluster rejected, and whether each ACL or password fault affected any client.
+//! Tracks the clients that the cluster rejected, and whether each ACL, password or token fault affected any client.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal::event::keys::readable;
-use tribunal::event::{ControllerFact, DenialFacts, Event, Fact, FaultFact, FaultIndex, NetworkFact};
+use tribunal::event::{ControllerFact, DenialFacts, Event, Fact, FaultFact, FaultIndex, NetworkFact, WorldFact};
 use tribunal::ids::Step;
 use tribunal::scenario::{FaultAction, Scenario, SecurityFault};
 use tribunal::security::Acl;
@@ -20,6 +20,14 @@ pub(crate) fn text_of(event: &Event) -> Option<String> {
             let why = if *is_known { "wrong password" } else { "the user has no password for this mechanism" };
             Some(format!("{} failed to authenticate: {why}", readable(identity.principal.as_bytes(), 200)))
         }
+        Fact::Network(NetworkFact::TokenRefused { identity, off_ms, .. }) => {
+            let why = match off_ms {
+                Some(0..) => "the token has expired",
+                Some(_) => "the token was issued in the future by the broker's clock",
+                None => "the token is malformed, signed or meant for another user",
+            };
+            Some(format!("{} failed to authenticate: {why}", readable(identity.principal.as_bytes(), 200)))
+        }
         _ => None,
     }
 }
@@ -33,6 +41,10 @@ pub struct Refusals {
     /// For each user, the simulation step of each password change, and whether the user has tried to authenticate since that
     /// change.
     changes: BTreeMap<String, Vec<(Step, bool)>>,
+    /// The simulation steps at which a `token-outage` fault fired that later prevented a refresh.
+    effective_outages: BTreeSet<Step>,
+    /// The users whose clients have presented a token from the user's token file.
+    pub(crate) token_file_users: BTreeSet<String>,
 }
 
 impl Refusals {
@@ -45,6 +57,7 @@ impl Refusals {
             Fact::Network(NetworkFact::AccessDenied { denial, .. }) if self.denials.len() < KEPT_MAX => {
                 self.denials.insert(DenialFacts::clone(denial), event.step);
             }
+            Fact::World(WorldFact::TokenRefreshFailed { .. }) => _ = self.effective_outages.insert(event.trail.cause),
             Fact::Controller(ControllerFact::PasswordChanged { user, is_replaced: true, .. }) => {
                 self.changes.entry(user.to_string()).or_default().push((event.step, false));
             }
@@ -62,7 +75,8 @@ impl Refusals {
     }
 
     /// Returns the security faults that affected no client. A revoked permission has no effect if no request needs it, and a
-    /// password change has no effect if no client authenticates afterward.
+    /// password change has no effect if no client authenticates afterward. A token outage has no effect on a client that creates
+    /// its own tokens.
     #[must_use]
     pub fn untried(&self, scenario: Option<&Scenario>) -> Vec<FaultIndex> {
         let is_tried = |fault: &SecurityFault, struck: Step| match fault {
@@ -75,6 +89,7 @@ impl Refusals {
             SecurityFault::ChangePassword(user) => {
                 self.changes.get(user).into_iter().flatten().any(|(at, is_tried)| *at > struck && *is_tried)
             }
+            SecurityFault::TokenOutage(user) => self.effective_outages.contains(&struck) && self.token_file_users.contains(user),
             SecurityFault::RenewCertificates(_) => true,
         };
         let faults = (0..).map(FaultIndex).zip(scenario.into_iter().flat_map(|scenario| &scenario.faults));

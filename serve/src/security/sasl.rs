@@ -1,15 +1,18 @@
 //! SASL authentication for one connection. SaslHandshake selects a mechanism, and SaslAuthenticate carries the mechanism's
 //! messages.
 //!
-//! A password is verified against the credentials that the connection's broker has read from the metadata log.
+//! A password is verified against the credentials that the connection's broker has read from the metadata log. A token is
+//! checked against the broker's clock, and the session ends no later than the token expires.
 //!
 //! Invariant: before authentication succeeds and after the session expires, the broker only accepts SASL requests and an initial
 //! ApiVersions request.
 //!
-//! Source: KIP-43, KIP-152, KIP-368; Kafka's `SaslServerAuthenticator`, `ScramSaslServer`, `PlainSaslServer`.
+//! Source: KIP-43, KIP-152, KIP-255, KIP-368; Kafka's `SaslServerAuthenticator`, `ScramSaslServer`, `PlainSaslServer`,
+//! `OAuthBearerSaslServer`.
 //!
 //! Kafka differs: Kafka reads PLAIN passwords from the broker's configuration file, whereas the simulator reuses the SCRAM
-//! passwords.
+//! passwords. Kafka also rejects a reauthentication within one second of the previous one, which would rule out the short sessions
+//! that make tests fast.
 
 use bytes::Bytes;
 use tribunal::security::{Login, ScramMechanism, Secret};
@@ -18,8 +21,9 @@ use tribunal_wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAu
 use tribunal_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use tribunal_wire::{NAMES, Reader, Version, Wire};
 
+use super::oauth::{Claims, INVALID_TOKEN, InitialResponse, SEPARATOR};
 use super::scram::{Challenge, ClientFirst, random_text};
-use super::{MECHANISMS_KEY, PortSecurity};
+use super::{MECHANISMS_KEY, OAUTHBEARER, PortSecurity};
 use crate::apis::{illegal_state, versions};
 use crate::cluster::{BrokerCluster, code};
 
@@ -31,22 +35,26 @@ const REQUEST_MAX: usize = 524_288;
 /// The SASL mechanisms, ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Mechanism {
+    OAuthBearer,
     Plain,
     Scram(ScramMechanism),
 }
 
 impl Mechanism {
-    const ALL: [Self; 3] = [Self::Plain, Self::Scram(ScramMechanism::Sha256), Self::Scram(ScramMechanism::Sha512)];
+    const ALL: [Self; 4] =
+        [Self::Plain, Self::Scram(ScramMechanism::Sha256), Self::Scram(ScramMechanism::Sha512), Self::OAuthBearer];
 
     pub fn name(self) -> &'static str {
         match self {
+            Self::OAuthBearer => OAUTHBEARER,
             Self::Plain => "PLAIN",
             Self::Scram(mechanism) => mechanism.text(),
         }
     }
 
-    /// Parses a comma-separated list of mechanisms, or returns all mechanisms if the setting is absent.
-    pub fn enabled(setting: Option<&str>) -> Result<Vec<Self>, String> {
+    /// Parses a comma-separated list of mechanisms. The default includes OAUTHBEARER only if a user has tokens, because unsigned
+    /// tokens let any client authenticate as any user.
+    pub fn enabled(setting: Option<&str>, has_tokens: bool) -> Result<Vec<Self>, String> {
         let named = |name: &str| {
             let known = Self::ALL.into_iter().find(|mechanism| mechanism.name() == name.trim());
             known.ok_or_else(|| {
@@ -56,7 +64,8 @@ impl Mechanism {
                 )
             })
         };
-        setting.map_or_else(|| Ok(Self::ALL.to_vec()), |names| names.split(',').map(named).collect())
+        let default = Self::ALL.into_iter().filter(|mechanism| has_tokens || *mechanism != Self::OAuthBearer);
+        setting.map_or_else(|| Ok(default.collect()), |names| names.split(',').map(named).collect())
     }
 }
 
@@ -67,6 +76,8 @@ enum Stage {
     /// A mechanism has been selected, and the server is waiting for the client's first message.
     Chosen(Mechanism),
     Challenged(Mechanism, Box<(String, Login, Challenge)>),
+    /// The server has sent the error response for this user's token, and is waiting for the acknowledgment (RFC 7628).
+    TokenRejected(String, Login),
     LoggedIn,
     Failed,
 }
@@ -80,6 +91,8 @@ pub(crate) struct Sasl {
     previous: Option<(Mechanism, String)>,
     /// The time at which the session expires.
     ends: Option<Instant>,
+    /// Whether the session expires with its token rather than after `connections.max.reauth.ms`.
+    ends_with_token: bool,
 }
 
 /// The action to take for a request.
@@ -108,7 +121,7 @@ type Outcome = (String, Login, Result<String, Option<String>>);
 impl Sasl {
     /// Returns whether the next frame is a raw SASL token rather than a Kafka request.
     pub fn expects_bare(&self) -> bool {
-        self.is_bare && matches!(self.stage, Stage::Chosen(_) | Stage::Challenged(..))
+        self.is_bare && matches!(self.stage, Stage::Chosen(_) | Stage::Challenged(..) | Stage::TokenRejected(..))
     }
 
     pub fn frame_max(&self, usual: usize) -> usize {
@@ -130,13 +143,22 @@ impl Sasl {
             // If sessions never expire, a client has no reason to reauthenticate and receives ILLEGAL_SASL_STATE instead.
             (Stage::LoggedIn, HANDSHAKE) if self.ends.is_some() => self.handshake(input, at, port),
             (Stage::LoggedIn, _) if self.ends.is_some_and(|ends| now > ends) => {
-                close("did not reauthenticate within connections.max.reauth.ms, so its connection was closed")
+                let limit = if self.ends_with_token { "before its token expired" } else { "within connections.max.reauth.ms" };
+                close(&format!("did not reauthenticate {limit}, so its connection was closed"))
             }
             (Stage::LoggedIn, _) => SaslStep::Serve,
-            (Stage::Chosen(_) | Stage::Challenged(..), AUTHENTICATE) => match SaslAuthenticateRequest::read(input, at) {
-                Ok(request) => self.authenticate(&request.auth_bytes, Some(at), port, cluster, now),
-                Err(_) => close("sent a malformed SaslAuthenticate request"),
-            },
+            (Stage::Chosen(_) | Stage::Challenged(..) | Stage::TokenRejected(..), AUTHENTICATE) => {
+                match SaslAuthenticateRequest::read(input, at) {
+                    Ok(request) => self.authenticate(&request.auth_bytes, Some(at), port, cluster, now),
+                    Err(_) => close("sent a malformed SaslAuthenticate request"),
+                }
+            }
+            // A client may treat the error response as a success. The rejected token is then the cause that the user must see.
+            (Stage::TokenRejected(user, login), _) => {
+                let (user, login) = (user.clone(), *login);
+                self.stage = Stage::Failed;
+                SaslStep::Judged { user, login, success: None, failure: illegal_state::response(key, input, at) }
+            }
             (Stage::Chosen(mechanism) | Stage::Challenged(mechanism, _), _) => {
                 let api = NAMES.iter().find(|(known, _)| *known == key).map_or("", |(_, name)| name);
                 let (mechanism, during) = (mechanism.name(), self.phase());
@@ -183,7 +205,28 @@ impl Sasl {
             let Some(at) = at else { return auth_bytes.to_vec() };
             bytes_of(&SaslAuthenticateResponse { auth_bytes, session_lifetime_ms, ..Default::default() }, at)
         };
+        let (before, mut token_lasts) = (self.previous.as_ref().map(|(mechanism, _)| *mechanism), None);
         let (mechanism, (user, login, mut result)) = match std::mem::replace(&mut self.stage, Stage::Failed) {
+            Stage::Chosen(mechanism) if before.is_some_and(|before| before != mechanism) => {
+                return SaslStep::Close(
+                    None,
+                    format!("changed its sasl.mechanism to {} when it reauthenticated", mechanism.name()),
+                );
+            }
+            Stage::TokenRejected(user, login) if message == SEPARATOR.as_bytes() => {
+                (Mechanism::OAuthBearer, (user, login, Err(Some(INVALID_TOKEN.to_owned()))))
+            }
+            // As in Kafka, a client may reply to the error response with another token.
+            Stage::Chosen(Mechanism::OAuthBearer) | Stage::TokenRejected(..) => match bearer(message, port, cluster) {
+                Ok((outcome, lasts)) => {
+                    token_lasts = lasts;
+                    (Mechanism::OAuthBearer, outcome)
+                }
+                Err((user, login)) => {
+                    self.stage = Stage::TokenRejected(user, login);
+                    return SaslStep::Answer(answer(INVALID_TOKEN.to_owned(), Duration::ZERO));
+                }
+            },
             Stage::Chosen(Mechanism::Plain) => (Mechanism::Plain, plain(message, port, cluster)),
             Stage::Chosen(mechanism @ Mechanism::Scram(scram)) => match challenge(message, scram, port, cluster) {
                 Ok((waiting, message)) => {
@@ -198,15 +241,8 @@ impl Sasl {
             }
             Stage::Greeting | Stage::LoggedIn | Stage::Failed => unreachable!("SASL messages are only handled during an exchange"),
         };
-        if let Some((before, was)) = self.previous.as_ref().filter(|_| result.is_ok()) {
-            if *before != mechanism {
-                let (name, before) = (mechanism.name(), before.name());
-                result = Err(Some(format!(
-                    "SASL mechanism '{name}' requested by client is not supported for re-authentication of mechanism '{before}'"
-                )));
-            } else if *was != user {
-                result = Err(Some(format!("Cannot change principals during re-authentication from User.{was}: User.{user}")));
-            }
+        if let Some((_, was)) = self.previous.as_ref().filter(|(_, was)| result.is_ok() && *was != user) {
+            result = Err(Some(format!("Cannot change principals during re-authentication from User.{was}: User.{user}")));
         }
         let during = self.phase();
         let usual =
@@ -216,13 +252,18 @@ impl Sasl {
             SaslAuthenticateResponse { error_code: code::SASL_AUTHENTICATION_FAILED, error_message, ..Default::default() };
         let failure = at.map(|at| bytes_of(&failure, at));
         let Ok(message) = result else {
-            let login = if let Login::Password(scram, _) = login { Login::Password(scram, Secret::WRONG) } else { login };
+            let login = match login {
+                Login::Password(scram, _) => Login::Password(scram, Secret::WRONG),
+                Login::Token => INVALID,
+                other => other,
+            };
             return SaslStep::Judged { user, login, success: None, failure };
         };
-        let lasts = cluster.config.max_reauth;
+        // A token limits the session even if `connections.max.reauth.ms` is 0.
+        let lasts = Some(cluster.config.max_reauth).filter(|lasts| *lasts > Duration::ZERO).into_iter().chain(token_lasts).min();
         (self.stage, self.previous) = (Stage::LoggedIn, Some((mechanism, user.clone())));
-        self.ends = (lasts > Duration::ZERO).then(|| now.plus(lasts));
-        SaslStep::Judged { user, login, success: Some(answer(message, lasts)), failure }
+        (self.ends, self.ends_with_token) = (lasts.map(|lasts| now.plus(lasts)), lasts == token_lasts);
+        SaslStep::Judged { user, login, success: Some(answer(message, lasts.unwrap_or_default())), failure }
     }
 }
 
@@ -250,6 +291,38 @@ fn plain(message: &[u8], port: &PortSecurity, cluster: &BrokerCluster<'_>) -> Ou
         Some(_) if !acts_as.is_empty() && acts_as != user => failed(&name, scram, OTHER_USER),
         Some((scram, credential)) => (name.to_string(), Login::Password(*scram, credential.secret), Ok(String::new())),
     }
+}
+
+const INVALID: Login = Login::BadToken { off_ms: None };
+
+/// Verifies an OAUTHBEARER message, and also returns the remaining lifetime of a valid token. An error means that the token itself
+/// was rejected, in which case the exchange continues with an error response.
+fn bearer(
+    message: &[u8],
+    port: &PortSecurity,
+    cluster: &BrokerCluster<'_>,
+) -> Result<(Outcome, Option<Duration>), (String, Login)> {
+    let Some(InitialResponse { acts_as, token }) = InitialResponse::read(message) else {
+        return Ok((("?".to_owned(), INVALID, Err(None)), None));
+    };
+    let Claims { subject, issued, expires, is_from_file } = Claims::read(token).ok_or_else(|| ("?".to_owned(), INVALID))?;
+    if is_from_file && port.tokens.contains_key(&subject) {
+        port.token_file_users.borrow_mut().insert(subject.clone());
+    }
+    let now = cluster.token_clock();
+    let login = Login::of_token(issued, expires, now);
+    if login != Login::Token {
+        return Err((subject, login));
+    }
+    let result = if acts_as.is_empty() || acts_as == subject {
+        Ok(String::new())
+    } else {
+        Err(Some(format!(
+            "Authentication failed: Client requested an authorization id ({acts_as}) that is different from the token's principal \
+             name ({subject})"
+        )))
+    };
+    Ok(((subject, login, result), Some(Duration::from_millis(expires.0.abs_diff(now.0)))))
 }
 
 type Waiting = (Box<(String, Login, Challenge)>, String);

@@ -34,16 +34,16 @@ use tribunal_model::event::{Fact, NetworkFact, WorldFact};
 pub(super) struct Converges {
     readers: Standstill,
     finding: Finding,
-    /// Whether an ACL, a password or a certificate caused a rejection. Such errors are permanent and may have terminated
-    /// a client.
+    /// Whether an ACL, a password, a token or a certificate caused a rejection. Such errors are permanent and may have
+    /// terminated a client.
     has_refusals: bool,
     /// Whether a quiet period has passed since a process last started.
     is_quiet: bool,
 }
 
 fn is_refusal(fact: &Fact) -> bool {
-    use NetworkFact::{AccessDenied, CertificateRefused, LoginRefused};
-    matches!(fact, Fact::Network(AccessDenied { .. } | CertificateRefused { .. } | LoginRefused { .. }))
+    use NetworkFact::{AccessDenied, CertificateRefused, LoginRefused, TokenRefused};
+    matches!(fact, Fact::Network(AccessDenied { .. } | CertificateRefused { .. } | LoginRefused { .. } | TokenRefused { .. }))
 }
 
 fn is_start(fact: &Fact) -> bool {

@@ -1,5 +1,5 @@
-//! Finds the reason why a connection or request was denied. The reason can be an expired certificate, a wrong clock, a changed
-//! password or an ACL change.
+//! Finds the reason why a connection or request was denied. The reason can be an expired certificate or token, a wrong clock, a
+//! changed password or an ACL change.
 //!
 //! No chain of messages connects these causes to the denial, which may occur days later.
 
@@ -9,6 +9,10 @@ use tribunal_model::ids::Step;
 /// Returns the step that caused a denial. Returns `None` for other events, and if the permission or password never existed.
 pub(super) fn behind(events: &[Event], event: &Event) -> Option<Step> {
     let mut earlier = events.get(..usize::try_from(event.step.0).ok()?)?.iter().rev();
+    let is_clock = |other: &&Event| {
+        other.process == event.process
+            && matches!(other.fact, Fact::World(WorldFact::ClockSet { .. } | WorldFact::ClockJumped { .. }))
+    };
     let found = match &event.fact {
         Fact::Network(NetworkFact::CertificateRefused { holder, off_ms, .. }) => {
             let latest = earlier.clone().find(|other| match &other.fact {
@@ -17,9 +21,14 @@ pub(super) fn behind(events: &[Event], event: &Event) -> Option<Step> {
             });
             let expired = latest.filter(|latest| *off_ms > 0 && matches!(latest.fact, Fact::World(WorldFact::CertificateExpired { .. })));
             // If the certificate has not actually expired, the process's clock must be wrong.
-            let is_clock = |other: &&Event| {
-                other.process == event.process && matches!(other.fact, Fact::World(WorldFact::ClockSet { .. } | WorldFact::ClockJumped { .. }))
-            };
+            expired.or_else(|| earlier.find(is_clock))
+        }
+        Fact::Network(NetworkFact::TokenRefused { identity, off_ms: Some(off_ms), .. }) => {
+            let latest = earlier.clone().find(|other| match &other.fact {
+                Fact::World(WorldFact::TokenExpired { user } | WorldFact::TokenRefreshed { user }) => **user == identity.user(),
+                _ => false,
+            });
+            let expired = latest.filter(|latest| *off_ms >= 0 && matches!(latest.fact, Fact::World(WorldFact::TokenExpired { .. })));
             expired.or_else(|| earlier.find(is_clock))
         }
         Fact::Network(NetworkFact::LoginRefused { identity, .. }) => earlier.find(|other| {

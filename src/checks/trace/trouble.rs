@@ -113,7 +113,8 @@ fn latest(before: &[Event], involved: &BTreeSet<ProcessId>, since: Instant) -> O
         Fact::Network(
             NetworkFact::MessageDropped { to, fault: Some(_), .. }
             | NetworkFact::CertificateRefused { peer: to, .. }
-            | NetworkFact::LoginRefused { client: to, .. },
+            | NetworkFact::LoginRefused { client: to, .. }
+            | NetworkFact::TokenRefused { client: to, .. },
         ) => involved.contains(&event.process) && involved.contains(to) && event.at >= since,
         _ => false,
     });

@@ -77,6 +77,12 @@ facts! {
             Refused "rejects the certificate of {holder}, which {why} by the local clock"
             (holder = shown(holder), why = invalidity(*off_ms))
             beat(!*is_repeated)
+        /// A broker rejected a client's OAuth bearer token and closed the connection. The token expired `off_ms` milliseconds ago
+        /// by the broker's clock. A negative value means that the token is not yet valid, and no value means that it is malformed.
+        [113] TokenRefused { client: ProcessId, identity: Arc<Identity>, off_ms: Option<i64>, is_repeated: bool }
+            Refused "fails to authenticate {client} as {identity}: the token {why}"
+            (why = off_ms.map_or_else(|| "is invalid".to_owned(), invalidity))
+            beat(!*is_repeated)
     }
 }
 

@@ -63,8 +63,8 @@ impl NamedDisplay for Identity {
     }
 }
 
-/// Describes why a certificate is invalid. `off_ms` is the time since the certificate expired or, if negative, the time until the
-/// certificate becomes valid.
+/// Describes why a certificate or token is invalid. `off_ms` is the time since it expired or, if negative, the time until it becomes
+/// valid.
 pub(super) fn invalidity(off_ms: i64) -> String {
     let span = Duration::from_millis(off_ms.unsigned_abs());
     if off_ms < 0 { format!("will not be valid for another {span}") } else { format!("expired {span} ago") }

@@ -67,6 +67,12 @@ facts! {
         [716] CertificateExpired { holder: Arc<String> } = expiry_text(event.process, holder)
         /// A server or a user received a new certificate, which is valid immediately.
         [717] CertificateRenewed { holder: Arc<String> } Back "the certificate of {holder} is renewed"
+        /// A user's clients received a new OAuth bearer token.
+        [718] TokenRefreshed { user: Arc<String> } Back "the token of {user} is refreshed" beat(false)
+        /// A user's clients could not get a new token because of a `token-outage` fault. The old token stays valid until it expires.
+        [719] TokenRefreshFailed { user: Arc<String> } Refused "the token of {user} cannot be refreshed"
+        /// A user's token expired before it was refreshed. The sessions that were authenticated with the token end.
+        [720] TokenExpired { user: Arc<String> } Clock "the token of {user} expires"
     }
 }
 

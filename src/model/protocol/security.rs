@@ -161,6 +161,11 @@ impl Field for Login {
                 out.push(2);
                 (*mechanism, *secret).put(out);
             }
+            Self::Token => out.push(3),
+            Self::BadToken { off_ms } => {
+                out.push(4);
+                off_ms.put(out);
+            }
         }
     }
     fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
@@ -168,6 +173,8 @@ impl Field for Login {
             0 => Ok(Self::Anonymous),
             1 => Ok(Self::Certificate),
             2 => Ok(Self::Password(Field::take(input)?, Field::take(input)?)),
+            3 => Ok(Self::Token),
+            4 => Ok(Self::BadToken { off_ms: Field::take(input)? }),
             tag => Err(unknown("login", tag)),
         }
     }

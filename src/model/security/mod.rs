@@ -12,6 +12,8 @@ pub use authorizer::{Access, Acls, Rights};
 
 use std::sync::Arc;
 
+use crate::time::Timestamp;
+
 /// The principal and host of a connected client, used to match ACLs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Identity {
@@ -89,6 +91,23 @@ pub enum Login {
     /// The client has already been authenticated by its certificate during the TLS handshake.
     Certificate,
     Password(ScramMechanism, Secret),
+    /// The client presented an OAuth bearer token that is valid by the broker's clock.
+    Token,
+    /// The client presented a token that expired `off_ms` milliseconds ago by the broker's clock. A negative value means that the
+    /// token was issued in the future, and `None` means that the token is invalid at any time.
+    BadToken {
+        off_ms: Option<i64>,
+    },
+}
+
+impl Login {
+    /// Checks a token's `iat` and `exp` claims against the time `now` on a broker's clock. Like Kafka's default validator, this
+    /// function allows no clock skew.
+    #[must_use]
+    pub fn of_token(issued: Option<Timestamp>, expires: Timestamp, now: Timestamp) -> Self {
+        let violated = if now >= expires { Some(expires) } else { issued.filter(|issued| *issued > now) };
+        violated.map_or(Self::Token, |bound| Self::BadToken { off_ms: Some(now.0.saturating_sub(bound.0)) })
+    }
 }
 
 /// The client whose request a server is handling.

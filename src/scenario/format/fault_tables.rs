@@ -67,10 +67,16 @@ pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
              in the same syntax as the `of` key in [[certificates]].",
         ),
         may(
+            "token-outage",
+            Shape::Text,
+            "Prevents this user's clients from refreshing their token until the fault ends. The user must have a \
+             `token-lifetime`.",
+        ),
+        may(
             "heal-after",
             Shape::Time,
             "The duration of the fault. This key applies to network partitions, message loss, delay and duplication, and \
-             clock drift, and to disk, response, permission and password faults.",
+             clock drift, and to disk, response, permission, password and token faults.",
         ),
         may("heal", Shape::Words(&["never"]), "Declares that the fault or pause never ends."),
     ],

@@ -33,6 +33,17 @@ pub(in crate::scenario) const USER: TableSpec = TableSpec {
             Shape::Truth,
             "Whether the user is a super user (`super.users`), who may perform any operation. Default: false.",
         ),
+        may(
+            "token-lifetime",
+            Shape::Time,
+            "The lifetime of the user's OAuth bearer tokens, which is at least one second. A user with this key \
+             authenticates with SASL/OAUTHBEARER instead of a password.",
+        ),
+        may(
+            "token-refresh",
+            Shape::Truth,
+            "Whether the user's clients get a new token after 80% of `token-lifetime`. Default: true.",
+        ),
     ],
 };
 

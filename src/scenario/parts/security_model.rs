@@ -2,6 +2,7 @@
 
 use crate::ids::ProcessId;
 use crate::security::{ANONYMOUS, Acl, WILDCARD};
+use crate::time::Duration;
 
 /// The users of a scenario, the identities of its clients and the validity periods of its certificates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -30,6 +31,15 @@ impl UserSpec {
     pub fn can_log_in(&self) -> bool {
         self.name != WILDCARD && self.name != ANONYMOUS
     }
+}
+
+/// The settings of a user who authenticates with OAuth bearer tokens.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct TokenSpec {
+    pub user: String,
+    pub lifetime: Duration,
+    /// Whether the user's clients request a new token before the current token expires.
+    pub is_refreshed: bool,
 }
 
 /// The holder of a certificate.
@@ -63,7 +73,7 @@ impl Validity {
     pub const USUAL_US: i64 = 365 * 86_400 * 1_000_000;
 }
 
-/// A fault that affects permissions, passwords or certificates.
+/// A fault that affects permissions, passwords, tokens or certificates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SecurityFault {
     /// The operator deletes these ACLs and recreates them when the fault ends.
@@ -72,4 +82,6 @@ pub enum SecurityFault {
     ChangePassword(String),
     /// The listed servers and users receive new certificates, which are valid for one year from the time of the fault.
     RenewCertificates(Vec<Holder>),
+    /// The identity provider issues no tokens to this user until the fault ends.
+    TokenOutage(String),
 }

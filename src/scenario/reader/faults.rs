@@ -20,7 +20,7 @@ use crate::scenario::reader::trigger::trigger;
 use crate::time::{Duration, Instant};
 
 /// Lists each fault action and how it ends.
-const ACTIONS: [(&str, Ending); 19] = [
+const ACTIONS: [(&str, Ending); 20] = [
     ("crash", Ending::Restart),
     ("power-off", Ending::Restart),
     ("replace-disk", Ending::Restart),
@@ -40,6 +40,7 @@ const ACTIONS: [(&str, Ending); 19] = [
     ("revoke", Ending::Heal),
     ("change-password", Ending::Heal),
     ("renew-certificate", Ending::None),
+    ("token-outage", Ending::Heal),
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -180,7 +181,7 @@ fn read_action(item: &KeyItem<'_>, between: Duration, scope: &NamesInScope) -> R
         "clock-jump" => clock_jump(item, scope)?,
         "clock-drift" => clock_drift(item, scope)?,
         "disk" => disk(item, scope)?,
-        "revoke" | "change-password" | "renew-certificate" => super::security::fault(item, scope)?,
+        "revoke" | "change-password" | "renew-certificate" | "token-outage" => super::security::fault(item, scope)?,
         _ => lose_file(item, scope)?,
     })
 }

@@ -19,6 +19,7 @@ use crate::scenario::format::passwords::hide_passwords;
 use crate::scenario::format::tables::{EDITION_MAX, SCENARIO};
 use crate::scenario::parts::geography::Geography;
 use crate::scenario::parts::model::{Expectation, Functions, Scenario, ScenarioKind};
+use crate::scenario::parts::security_model::TokenSpec;
 use crate::scenario::reader::admin::{admin, topic_sizes, without_effect};
 use crate::scenario::reader::chaos::{ReadChaos, chaos};
 use crate::scenario::reader::client_names::{ADMIN_ID, ClientNames};
@@ -74,6 +75,24 @@ impl Scenario {
     pub fn with_settings(&self, settings: &[(String, String)]) -> Result<Self, ScenarioError> {
         let all: Vec<_> = self.settings.iter().chain(settings).cloned().collect();
         read_with(&self.text, &self.file, &all)
+    }
+
+    /// Returns the users who authenticate with tokens in the run with `seed`.
+    ///
+    /// These values are parsed on demand, because the public types have no field for them. They were validated when the scenario
+    /// was read.
+    pub(crate) fn tokens(&self, seed: u64) -> Vec<TokenSpec> {
+        let read = || -> Read<Vec<TokenSpec>> {
+            let source = SourceText::new(&self.file, &self.text);
+            let document = parse(source)?;
+            let root = ReadTable::open(source, document.get_ref(), document.span(), &SCENARIO)?;
+            // The scenario of a run does not keep the settings that `[[vary]]` selected, so select them again.
+            let settings = self.settings.iter().cloned().chain(self.pick(&vary(&root)?.0, seed));
+            let settings: Vec<_> = settings.map(|(key, value)| (format!("{key}={value}"), key, value)).collect();
+            let given: Vec<Given<'_>> = settings.iter().map(|(text, key, value)| from_command(key, value, text)).collect();
+            Ok(users(&root, &Settings::new(&given, &root)?, &mut self.cluster.config.clone())?.1)
+        };
+        if self.security.users.is_empty() { Vec::new() } else { read().unwrap_or_default() }
     }
 }
 
@@ -194,7 +213,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>) -> Read<Scenario> {
     let duration = duration(root)?;
     let end = Instant::ZERO.plus(duration);
     let (mut cluster, mut no_effect) = cluster(root, profile, settings)?;
-    let users = users(root, settings, &mut cluster.config)?;
+    let (users, tokens) = users(root, settings, &mut cluster.config)?;
     let topics = topics(root, &cluster, settings, &mut no_effect)?;
     let clients = ClientNames::read(root, settings)?;
     let admin_setup = admin_setup(&clients, profile, cluster.brokers);
@@ -215,6 +234,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>) -> Read<Scenario> {
         clients,
         has_applications: has_applications(root),
         users: users.into_iter().map(|user| (user.name.clone(), user)).collect(),
+        tokens,
         end,
     };
     // Parse the regions after the processes, because regions list processes. The racks are derived from the regions afterward.

@@ -7,7 +7,7 @@ use crate::scenario::error::Read;
 use crate::scenario::format::document::KeyItem;
 use crate::scenario::parts::geography::Geography;
 use crate::scenario::parts::model::Scenario;
-use crate::scenario::parts::security_model::UserSpec;
+use crate::scenario::parts::security_model::{TokenSpec, UserSpec};
 use crate::scenario::reader::admin::topic_sizes;
 use crate::scenario::reader::client_names::ClientNames;
 use crate::scenario::reader::named::NamedList;
@@ -30,6 +30,7 @@ pub(in crate::scenario) struct NamesInScope {
     /// sessions with external clients and for scenarios written for such sessions.
     pub has_applications: bool,
     pub users: NamedList<UserSpec>,
+    pub tokens: Vec<TokenSpec>,
     /// The time at which the run ends.
     pub end: Instant,
 }
@@ -64,6 +65,7 @@ impl NamesInScope {
             clients,
             has_applications,
             users: scenario.security.users.iter().map(|user| (user.name.clone(), user.clone())).collect(),
+            tokens: scenario.tokens(scenario.seed),
             end: Instant::ZERO.plus(scenario.duration),
         }
     }

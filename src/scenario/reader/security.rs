@@ -14,19 +14,27 @@ use crate::scenario::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::security_tables::{CERTIFICATE, USER};
 use crate::scenario::parts::fault_model::FaultAction;
-use crate::scenario::parts::security_model::{Holder, Security, SecurityFault, UserSpec, Validity};
+use crate::scenario::parts::security_model::{Holder, Security, SecurityFault, TokenSpec, UserSpec, Validity};
 use crate::scenario::reader::client_names::names_of;
 use crate::scenario::reader::scope::NamesInScope;
 use crate::security::{Acl, AclFilter, CLUSTER_NAME, Operation, ResourceKind, WILDCARD, principal_of};
+use crate::time::Duration;
 
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const NAME_MAX: usize = 64;
 /// Limits how far a certificate's start and expiry times can be from the start of the run. The limit is 100 years.
 const VALIDITY_MAX: i64 = 100 * Validity::USUAL_US;
+/// The shortest token lifetime. Kafka's clients specify lifetimes in whole seconds.
+const LIFETIME_MIN: Duration = Duration::from_secs(1);
+const LIFETIME_MAX: Duration = Duration::from_secs(365 * 86_400);
 
-/// Parses `[[users]]`, and configures the servers to authorize requests.
-pub(in crate::scenario) fn users(root: &ReadTable<'_>, settings: &Settings<'_>, config: &mut BrokerConfig) -> Read<Vec<UserSpec>> {
-    let mut users: Vec<UserSpec> = Vec::new();
+/// Parses `[[users]]` and their token settings, and configures the servers to authorize requests.
+pub(in crate::scenario) fn users(
+    root: &ReadTable<'_>,
+    settings: &Settings<'_>,
+    config: &mut BrokerConfig,
+) -> Read<(Vec<UserSpec>, Vec<TokenSpec>)> {
+    let (mut users, mut tokens) = (Vec::new(), Vec::new());
     let mut names = BTreeSet::new();
     for table in root.tables("users", &USER)? {
         let item = table.need("name");
@@ -41,6 +49,7 @@ pub(in crate::scenario) fn users(root: &ReadTable<'_>, settings: &Settings<'_>, 
         acls.extend(over.or("deny-acls", Vec::new(), |item| rights(item, name, false))?);
         #[allow(clippy::redundant_closure_for_method_calls, reason = "the bare method is not generic over the lifetime")]
         let user = UserSpec { name: name.to_owned(), is_super: over.or("super", false, |item| item.truth())?, acls };
+        tokens.extend(token(&over, &user)?);
         table.close();
         if user.is_super && name == WILDCARD {
             return Err(item
@@ -56,7 +65,21 @@ pub(in crate::scenario) fn users(root: &ReadTable<'_>, settings: &Settings<'_>, 
     if !users.is_empty() && !config.has_authorizer() {
         AUTHORIZER.clone_into(&mut config.authorizer);
     }
-    Ok(users)
+    Ok((users, tokens))
+}
+
+fn token(over: &TableOverlay<'_, '_>, user: &UserSpec) -> Read<Option<TokenSpec>> {
+    let lifetime = over.get("token-lifetime", |item| match item.time()? {
+        _ if !user.can_log_in() => {
+            Err(item.bad(format!("`{}` cannot have a token, because no client authenticates as it", user.name)))
+        }
+        lifetime if (LIFETIME_MIN..=LIFETIME_MAX).contains(&lifetime) => Ok(lifetime),
+        _ => Err(item.bad("`token-lifetime` must be between 1s and 365d")),
+    })?;
+    let is_refreshed = over.or("token-refresh", true, |item| {
+        if lifetime.is_some() { item.truth() } else { Err(item.bad("`token-refresh` requires `token-lifetime`")) }
+    })?;
+    Ok(lifetime.map(|lifetime| TokenSpec { user: user.name.clone(), lifetime, is_refreshed }))
 }
 
 fn refuse_key(settings: &[Given<'_>], key: &str) -> Read<()> {
@@ -157,6 +180,10 @@ impl NamesInScope {
         user.map(|user| user.name.clone()).ok_or_else(|| unknown(item, "user", name, self.user_names()))
     }
 
+    fn has_token(&self, user: &str) -> bool {
+        self.tokens.iter().any(|token| token.user == user)
+    }
+
     fn holders(&self, item: &KeyItem<'_>) -> Read<Vec<Holder>> {
         let word = item.text()?;
         let is_meant = |server: &ProcessId| match word {
@@ -199,7 +226,11 @@ pub(in crate::scenario) fn security(root: &ReadTable<'_>, scope: &NamesInScope, 
         if validity.from_us >= validity.until_us {
             return Err(table.bad("a certificate's `until` must be later than its `from`"));
         }
-        certificates.extend(scope.holders(&of)?.into_iter().map(|holder| (holder, validity)));
+        let holders = scope.holders(&of)?;
+        if holders.iter().any(|holder| matches!(holder, Holder::User(user) if scope.has_token(user))) {
+            return Err(of.bad("a user cannot have both a certificate and a `token-lifetime`"));
+        }
+        certificates.extend(holders.into_iter().map(|holder| (holder, validity)));
     }
     // A later table overrides an earlier one, so a file can configure all brokers and then make an exception for one broker.
     let last: BTreeMap<Holder, usize> =
@@ -237,11 +268,19 @@ fn users_of_clients(root: &ReadTable<'_>, scope: &NamesInScope, settings: &Setti
     Ok(clients)
 }
 
-/// Parses the fault actions `revoke`, `change-password` and `renew-certificate`.
+/// Parses the fault actions `revoke`, `change-password`, `renew-certificate` and `token-outage`.
 pub(in crate::scenario) fn fault(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     let written = item.text()?;
     let (fault, text) = match item.key {
         "change-password" => (SecurityFault::ChangePassword(scope.user(item)?), format!("change the password of {written}")),
+        "token-outage" => {
+            let user = scope.user(item)?;
+            if !scope.has_token(&user) {
+                let wrong = item.bad(format!("user `{user}` does not authenticate with a token"));
+                return Err(wrong.help("add a key such as token-lifetime = \"10s\" to the user's [[users]] table"));
+            }
+            (SecurityFault::TokenOutage(user), format!("stop issuing tokens to {written}"))
+        }
         "renew-certificate" => {
             (SecurityFault::RenewCertificates(scope.holders(item)?), format!("renew the certificate of {written}"))
         }

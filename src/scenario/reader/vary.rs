@@ -63,7 +63,7 @@ impl Scenario {
             let settings: Vec<_> = self.settings.iter().chain(drawn).cloned().collect();
             read_drawn(&self.text, &self.file, &settings).ok()
         };
-        let mut drawn = self.pick(seed);
+        let mut drawn = self.pick(&self.vary, seed);
         let whole = read(&drawn);
         if whole.is_none() {
             for setting in std::mem::take(&mut drawn) {
@@ -80,11 +80,11 @@ impl Scenario {
     }
 
     /// Selects one value for each setting that the user has not specified.
-    fn pick(&self, seed: u64) -> Vec<(String, String)> {
+    pub(super) fn pick(&self, vary: &[Vary], seed: u64) -> Vec<(String, String)> {
         let is_given = |setting: &str| self.settings.iter().any(|(key, _)| key == setting);
         let mut state = seed;
         let mut picked = Vec::new();
-        for vary in self.vary.iter().filter(|vary| !is_given(&vary.setting)) {
+        for vary in vary.iter().filter(|vary| !is_given(&vary.setting)) {
             let count = u64::try_from(vary.values.len()).unwrap_or(1);
             let index = usize::try_from(next(&mut state) % count.max(1)).unwrap_or(0);
             picked.extend(vary.values.get(index).map(|value| (vary.setting.clone(), value.clone())));

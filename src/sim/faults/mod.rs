@@ -53,6 +53,8 @@ pub(super) enum FaultTask {
     Answer(ConnectionNumber),
     /// Marks a certificate as expired. The value is the certificate's index in the scenario.
     Expire(u32),
+    /// Refreshes a token or marks it as expired. The value is the index among the users who have tokens.
+    Token(u32),
 }
 
 impl FaultTask {
@@ -66,6 +68,7 @@ impl FaultTask {
             }
             Self::Draw => u64::MAX,
             Self::Expire(number) => (1 << 40) + u64::from(number),
+            Self::Token(number) => (1 << 41) + u64::from(number),
             Self::Retransmit(connection, way) => (2 << 32) + u64::from(connection.0) * 2 + way as u64,
             Self::Connect(connection) => (1 << 32) + u64::from(connection.0),
             Self::Answer(connection) => (1 << 36) + u64::from(connection.0),

@@ -58,6 +58,7 @@ impl World {
             FaultTask::Flap(fault) => self.flap(fault),
             FaultTask::ContinueRolling(fault) => self.continue_rolling_restart(fault, Trail::NONE),
             FaultTask::Expire(number) => self.expire_certificate(number),
+            FaultTask::Token(number) => self.update_token(number),
             FaultTask::Draw => self.draw_fault(),
             FaultTask::Retransmit(connection, way) => self.retransmit(connection, way),
             FaultTask::Connect(connection) => self.connect_again(connection),

@@ -8,7 +8,7 @@ use super::{Allowance, FailureKind, FailureReason, Requirements, Verdict, doubts
 use crate::check::account::applications::{Applications, Findings};
 use crate::check::{Account, Counts};
 use crate::event::{FaultIndex, counted};
-use crate::scenario::{FaultAction, FaultSpec, Scenario};
+use crate::scenario::{FaultAction, FaultSpec, Scenario, SecurityFault};
 use crate::sim::report::FaultEffect;
 use crate::trace::Names;
 
@@ -24,7 +24,7 @@ pub struct ApplicationEvidence<'a> {
     pub faults: &'a [FaultSpec],
     /// The impact of each fault, in the same order.
     pub effects: &'a [FaultEffect],
-    /// The ACL and password faults that affected no request and no authentication.
+    /// The ACL, password and token faults that affected no request and no authentication.
     pub untried: &'a [FaultIndex],
     /// Whether the trace reached its size limit, after which the records of applications are no longer tracked.
     pub is_cut_short: bool,
@@ -52,6 +52,7 @@ impl Verdict {
             verdict.failures.push(FailureReason::new(RECORDS, FailureKind::Incomplete, summary));
         }
         verdict.add_records(&account);
+        verdict.add_expired_tokens(&account);
         verdict.add_leaderless(&account);
         let of_scenario = scenario.into_iter().flat_map(|scenario| &scenario.expect.allow);
         let allowed: Vec<Allowance> = of_scenario.chain(&requirements.allowed).copied().collect();
@@ -131,6 +132,7 @@ impl Verdict {
         const NOT_FIRED: &str = "never fired while the application was connected";
         const UNTRIED: &str = "had no effect, because no later request needed the affected permission and no client \
             reauthenticated. Open connections stay authenticated unless connections.max.reauth.ms expires their sessions";
+        const NO_REFRESH: &str = "had no effect, because no refresh was due during the outage or no client used the token file";
         let is_in_time = |fault: &FaultIndex| findings.struck.contains(fault) && !findings.too_early.contains(fault);
         let between_clusters = evidence.scenario.map(Scenario::line_faults).unwrap_or_default();
         for (index, fault) in faults::indexed(evidence.faults) {
@@ -142,6 +144,7 @@ impl Verdict {
             let why = match fault.action {
                 FaultAction::Answer(_) => None,
                 _ if !is_in_time(&index) && !effect.was_missed => Some(NOT_FIRED),
+                FaultAction::Security(SecurityFault::TokenOutage(_)) if evidence.untried.contains(&index) => Some(NO_REFRESH),
                 _ if evidence.untried.contains(&index) => Some(UNTRIED),
                 _ if fault.action.sides().is_some() && effect.is_nothing() => Some("affected no message"),
                 _ => None,

@@ -10,7 +10,7 @@
 //! |---|---|
 //! | `scenario` | the checks and counts in `[expect]`, the scenario's topics and its services |
 //! | `faults` | faults that tested nothing |
-//! | `records` | skipped records and partitions without a leader |
+//! | `records` | skipped records, partitions without a leader and expired tokens |
 //! | `applications` | the records of external applications and services, and the [`Requirements`] of their tests |
 //! | `doubts` | signs that a run tested less than its author intended |
 //! | `others` | searches, replayed sessions and Jepsen histories |
@@ -110,6 +110,8 @@ pub struct Verdict {
     pub duplicate_records: u64,
     /// The clauses that the conclusion lists if the run passed.
     confirmed: Vec<String>,
+    /// The clauses that the conclusion adds if the run did not pass, because they name a likely cause.
+    causes: Vec<String>,
     /// The name of the scenario, as it appears in the conclusion.
     subject: String,
     /// A clause that explains why the failures that are not binding do not fail the run.
@@ -174,6 +176,8 @@ impl Verdict {
                 format!("{}, and {}", found.join("; "), self.why_not_binding)
             }
         };
+        let causes = self.causes.iter().filter(|_| status != VerdictStatus::Passed);
+        let clauses = causes.fold(clauses, |clauses, cause| format!("{clauses}; {cause}"));
         format!("{}: {}", status.label(), escaped(clauses.as_bytes()))
     }
 

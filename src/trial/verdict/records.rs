@@ -6,7 +6,7 @@ use crate::check::Account;
 use crate::check::account::{ReaderAccount, SkipCause, Skipped};
 use crate::event::counted;
 
-/// The maximum number of partitions that a failure lists.
+/// The maximum number of partitions or users that a verdict lists.
 const LISTED_MAX: usize = 4;
 
 impl Verdict {
@@ -24,6 +24,13 @@ impl Verdict {
             self.skipped_records += total(&skipped);
             self.failures.extend(skip_failure(group, &skipped));
         }
+    }
+
+    /// Names the users whose tokens had expired. An application may recover from such a rejection, so it is not a failure itself.
+    pub(super) fn add_expired_tokens(&mut self, account: &Account) {
+        self.causes.extend(account.activity.expired_tokens.iter().take(LISTED_MAX).map(|(user, (_, rejections))| {
+            format!("the token of {user} expired, so the brokers rejected {}", counted(rejections, "connection"))
+        }));
     }
 
     /// Adds a failure if a partition has no leader although its replicas are up.

@@ -77,6 +77,7 @@ impl Verdict {
             faults::indexed(&scenario.faults).filter_map(|(index, fault)| faults::failure(index, fault, &account.activity)),
         );
         verdict.add_records(account);
+        verdict.add_expired_tokens(account);
         if checks.iter().all(|check| check.name != CONVERGES || !is_violated(check)) {
             verdict.add_leaderless(account);
         }

@@ -547,7 +547,9 @@ impl Builder<'_> {
                 }
             }
             NetworkFact::AccessDenied { client, .. } => self.set_problem(*client, event.step, "denied"),
-            NetworkFact::LoginRefused { client, .. } => self.set_problem(*client, event.step, "rejected"),
+            NetworkFact::LoginRefused { client, .. } | NetworkFact::TokenRefused { client, .. } => {
+                self.set_problem(*client, event.step, "rejected")
+            }
             _ => {}
         }
     }

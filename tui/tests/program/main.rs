@@ -22,6 +22,7 @@ mod shell_answers;
 mod shell_input;
 mod shell_terminal;
 mod terminal_held;
+mod tokens;
 mod two_clusters;
 mod user_text;
 mod verdicts;

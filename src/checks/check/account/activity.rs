@@ -52,6 +52,8 @@ pub struct Activity {
     /// The number of records that brokers returned to external consumers.
     pub fetched_records: u64,
     pub halts: Vec<ClientHalt>,
+    /// For each user who presented an expired token, the time of the first rejection and the number of rejections.
+    pub expired_tokens: BTreeMap<String, (Instant, u64)>,
     has_records: bool,
     /// The time at which the last topic was created, or the end of time if a topic was deleted.
     topics_changed: Instant,
@@ -118,6 +120,9 @@ impl Activity {
                 | NetworkFact::MessageDelayed { fault: Some(fault), .. }
                 | NetworkFact::RequestRefused { fault, .. },
             ) => _ = self.affected_messages.insert(*fault),
+            Fact::Network(NetworkFact::TokenRefused { identity, off_ms: Some(0..), .. }) => {
+                self.expired_tokens.entry(identity.user().to_owned()).or_insert((event.at, 0)).1 += 1;
+            }
             Fact::World(WorldFact::ProcessHalted { why, .. }) if matches!(process, ProcessId::Client(_)) => {
                 self.halts.push(ClientHalt { process, step: event.step, at: event.at, why: why.to_string() });
             }

@@ -64,7 +64,7 @@ impl Account {
 }
 
 impl Account {
-    /// Returns the problems of topics, brokers and certificates. Each entry holds the name of its subject and a description.
+    /// Returns the problems of topics, brokers, certificates and tokens. Each entry holds the name of its subject and a description.
     #[must_use]
     pub fn cluster_lines(&self) -> Vec<(String, String)> {
         let unwritable = self.unwritable.iter().map(|UnwritableTopic { topic, min_insync_replicas, replicas }| {
@@ -84,7 +84,11 @@ impl Account {
             };
             (holder.clone(), format!("the certificate expired at {at}; {effect}"))
         });
-        unwritable.chain(out_of_sync).chain(certificates).collect()
+        let tokens = self.activity.expired_tokens.iter().map(|(user, (first, rejections))| {
+            let rejections = counted(rejections, "rejected connection");
+            (escaped(user.as_bytes()).to_string(), format!("an expired token caused {rejections}, starting at {first}"))
+        });
+        unwritable.chain(out_of_sync).chain(certificates).chain(tokens).collect()
     }
 
     /// Returns the longest period during which a client made no progress, with a description of the wait. Returns `None` if that

@@ -41,13 +41,17 @@ struct RequestRights {
 
 impl RequestRights {
     fn observes(fact: &Fact) -> bool {
-        use NetworkFact::{ClientAuthenticated, ConnectionClosed, LoginRefused, MessageDelivered};
+        use NetworkFact::{ClientAuthenticated, ConnectionClosed, LoginRefused, MessageDelivered, TokenRefused};
         matches!(
             fact,
             Fact::Controller(ControllerFact::AclChanged { .. })
                 | Fact::Raft(RaftFact::MetadataApplied { .. })
                 | Fact::Network(
-                    ClientAuthenticated { .. } | LoginRefused { .. } | MessageDelivered { .. } | ConnectionClosed { .. }
+                    ClientAuthenticated { .. }
+                        | LoginRefused { .. }
+                        | TokenRefused { .. }
+                        | MessageDelivered { .. }
+                        | ConnectionClosed { .. }
                 )
         )
     }
@@ -55,10 +59,11 @@ impl RequestRights {
     /// Returns whether the run has used authentication or ACLs so far, including in this event.
     #[inline(always)]
     fn is_awake(&mut self, fact: &Fact) -> bool {
-        use NetworkFact::{ClientAuthenticated, LoginRefused};
+        use NetworkFact::{ClientAuthenticated, LoginRefused, TokenRefused};
         self.is_on |= matches!(
             fact,
-            Fact::Controller(ControllerFact::AclChanged { .. }) | Fact::Network(ClientAuthenticated { .. } | LoginRefused { .. })
+            Fact::Controller(ControllerFact::AclChanged { .. })
+                | Fact::Network(ClientAuthenticated { .. } | LoginRefused { .. } | TokenRefused { .. })
         );
         self.is_on
     }
@@ -76,7 +81,7 @@ impl RequestRights {
                     self.arrive(event.trail.origin, event.process, *connection);
                 }
             }
-            Fact::Network(NetworkFact::LoginRefused { identity, .. }) => {
+            Fact::Network(NetworkFact::LoginRefused { identity, .. } | NetworkFact::TokenRefused { identity, .. }) => {
                 let nobody = Arrival { client: Arc::clone(identity), access: Access::ByAcls, acls: Arc::default() };
                 self.requests.entry(event.trail.origin).or_default().push(nobody);
             }

@@ -1,8 +1,8 @@
 //! Authenticates connections and authorizes requests before they reach their handlers.
 //!
-//! A client authenticates when it opens a connection, and the server closes the connection if the password is wrong. The server
-//! then checks each request against the ACLs in its metadata image. A broker authorizes the requests that it handles itself, and
-//! the controller authorizes the requests that brokers forward.
+//! A client authenticates when it opens a connection, and the server closes the connection if the password or token is
+//! wrong. The server then checks each request against the ACLs in its metadata image. A broker authorizes the requests that it
+//! handles itself, and the controller authorizes the requests that brokers forward.
 //!
 //! A request that covers several topics or groups is authorized item by item. The `requests` module removes the denied items before
 //! the handler runs, and the `replies` module adds their errors when the handler responds. Handlers therefore contain no
@@ -68,6 +68,12 @@ impl Guard {
                 cx.refuse_login(reply_to, refused);
                 return false;
             }
+        }
+        if let Login::BadToken { off_ms } = login {
+            let is_repeated = !self.failed_logins.insert(client);
+            let refused = cx.emit(NetworkFact::TokenRefused { client, identity, off_ms, is_repeated });
+            cx.refuse_login(reply_to, refused);
+            return false;
         }
         self.failed_logins.remove(&client);
         let access = Access::of(config, &identity);

@@ -167,7 +167,7 @@ impl Serve {
         for key in scenario.into_iter().flat_map(without_effect) {
             output::line(&format!("{label}warning: this Kafka setting has no effect in the simulator: {key}"))?;
         }
-        if let Some(warning) = security::warning(protected.protocol, &self.host).filter(|_| opened.endpoints.is_public()) {
+        if let Some(warning) = security::warning(&protected, &live, &self.host).filter(|_| opened.endpoints.is_public()) {
             output::line(&format!("{label}{warning}"))?;
         }
         if let Some(protection) = &protection {

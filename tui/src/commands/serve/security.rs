@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use tribunal::live::ClusterText;
+use tribunal::live::{ClusterText, Live};
 use tribunal::scenario::{Scenario, is_user_name};
-use tribunal_serve::security::{ControlToken, Protected, Protection, Protocol, UserFiles};
+use tribunal_serve::security::{ControlToken, MECHANISMS_KEY, OAUTHBEARER, Protected, Protection, Protocol, UserFiles};
 use tribunal_tui::files::{CommandPaths, OutputKind};
 
 use crate::commands::output;
@@ -67,8 +67,10 @@ impl SecurityOptions {
         let Some(folder) = self.folder() else { return Ok(paths) };
         let users = users_of(scenario).into_iter().chain(self.user.iter().map(String::as_str)).map(Some);
         let files = users.chain([None]).flat_map(|user| {
-            let UserFiles { authority, password, certificate, key, keystore, properties, conf } = UserFiles::of(folder, user);
-            [authority, password, certificate, key, keystore, properties, conf]
+            let files = UserFiles::of(folder, user);
+            let token = files.token();
+            let UserFiles { authority, password, certificate, key, keystore, properties, conf } = files;
+            [authority, password, token, certificate, key, keystore, properties, conf]
         });
         let option = if self.tls.is_some() { "--tls" } else { "--passwords" };
         Ok(paths.writing(option, files.chain([ControlToken::path(folder)]).collect::<BTreeSet<_>>(), OutputKind::Managed)?)
@@ -114,9 +116,15 @@ impl SecurityOptions {
 }
 
 /// Returns the warning, if any, to print when other machines can reach the ports.
-pub(super) fn warning(protocol: Protocol, host: &str) -> Option<String> {
+pub(super) fn warning(Protected { protocol, users, .. }: &Protected, live: &Live, host: &str) -> Option<String> {
     if protocol.is_open_to_all() {
         return Some(format!("warning: anyone who can reach {host} can read and write records"));
+    }
+    let is_listed = live.cluster_setting(MECHANISMS_KEY).is_some_and(|mechanisms| mechanisms.contains(OAUTHBEARER));
+    if protocol.has_sasl() && (is_listed || users.iter().any(|user| live.world().token_of(user).is_some())) {
+        return Some(format!(
+            "warning: OAUTHBEARER tokens are not signed, so anyone who can reach {host} can authenticate as any user"
+        ));
     }
     (!protocol.has_tls()).then(|| {
         format!("warning: without --tls, anyone who can intercept traffic to {host} can read records and SASL/PLAIN passwords")

@@ -284,7 +284,7 @@ impl Test {
         let mut answers = answers::of_scenario(scenario);
         answers.extend(answers::strike(&mut live, &self.answer)?);
         let mut variables = vec![("KAFKA_BOOTSTRAP_SERVERS", opened.bootstrap.clone().into())];
-        variables.extend(folder.iter().flat_map(|folder| self.user.variables(folder, &protected)));
+        variables.extend(folder.iter().flat_map(|folder| self.user.variables(folder, &protected, live.world())));
         Ok((UnderTest { live, caller: opened.caller.clone(), seen, answers, variables, _folder: folder }, opened))
     }
 

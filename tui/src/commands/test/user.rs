@@ -1,5 +1,5 @@
-//! `--user` makes the application authenticate. The application reads its password or certificate from files. A fault may replace
-//! these files while the application runs.
+//! `--user` makes the application authenticate. The application reads its password, token or certificate from files. A fault may
+//! replace these files while the application runs.
 
 use std::ffi::OsString;
 
@@ -7,7 +7,8 @@ use clap::Args;
 use tempfile::TempDir;
 use tribunal::live::ClusterText;
 use tribunal::scenario::Scenario;
-use tribunal_serve::security::{Protected, Protection, Protocol, UserFiles};
+use tribunal::sim::world::World;
+use tribunal_serve::security::{OAUTHBEARER, Protected, Protection, Protocol, UserFiles};
 
 use crate::commands::problem::Problem;
 use crate::commands::serve::security::{check_name, user_name, users_of};
@@ -15,8 +16,9 @@ use crate::commands::serve::security::{check_name, user_name, users_of};
 #[derive(Args, Clone, Debug)]
 pub(super) struct UserOptions {
     /// Authenticate the application as one of the scenario's [[users]], or as a super user if the scenario has no users. The
-    /// application receives KAFKA_SECURITY_PROTOCOL, KAFKA_SASL_MECHANISM, KAFKA_USER and KAFKA_PASSWORD_FILE.
-    /// KAFKA_CLIENT_PROPERTIES (Java) and KAFKA_CLIENT_CONF (librdkafka) point to complete client configuration files.
+    /// application receives KAFKA_SECURITY_PROTOCOL, KAFKA_SASL_MECHANISM, KAFKA_USER and KAFKA_PASSWORD_FILE, or KAFKA_TOKEN_FILE
+    /// if the user has a `token-lifetime`. KAFKA_CLIENT_PROPERTIES (Java) and KAFKA_CLIENT_CONF (librdkafka) point to complete client
+    /// configuration files.
     #[arg(long, value_name = "NAME", value_parser = user_name)]
     user: Option<String>,
     /// Enable TLS, which is the default if the scenario has [[certificates]]. The application receives KAFKA_CA_FILE.
@@ -67,13 +69,15 @@ impl UserOptions {
         Ok((cluster, Some(UserFolder { _folder: folder, protection })))
     }
 
-    /// Returns the application's environment variables. The variables contain file paths but never a password.
+    /// Returns the application's environment variables. The variables contain file paths but never a password or token.
     pub(super) fn variables(
         &self,
         folder: &UserFolder,
         Protected { protocol, mechanism, .. }: &Protected,
+        world: &World,
     ) -> Vec<(&'static str, OsString)> {
         let files = UserFiles::of(&folder.protection.folder, self.user.as_deref());
+        let token = self.user.as_ref().and_then(|user| world.token_of(user)).map(|_| files.token());
         let mut all = vec![
             ("KAFKA_SECURITY_PROTOCOL", protocol.name().into()),
             ("KAFKA_CLIENT_PROPERTIES", files.properties.into()),
@@ -81,7 +85,9 @@ impl UserOptions {
         ];
         all.extend(self.user.as_ref().map(|user| ("KAFKA_USER", user.into())));
         all.extend(protocol.has_tls().then(|| ("KAFKA_CA_FILE", files.authority.into())));
-        if protocol.has_sasl() {
+        if let Some(token) = token {
+            all.extend([("KAFKA_SASL_MECHANISM", OAUTHBEARER.into()), ("KAFKA_TOKEN_FILE", token.into())]);
+        } else if protocol.has_sasl() {
             all.extend([("KAFKA_SASL_MECHANISM", mechanism.into()), ("KAFKA_PASSWORD_FILE", files.password.into())]);
         }
         if *protocol == Protocol::MutualSsl {

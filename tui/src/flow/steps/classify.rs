@@ -156,11 +156,17 @@ impl Source<'_> {
             Fact::World(WorldFact::ProcessStarted { incarnation }) if incarnation.0 > 1 => StepKind::Up,
             Fact::World(WorldFact::ProcessResumed {}) => StepKind::Up,
             Fact::World(WorldFact::ClockJumped { .. }) => StepKind::Clock,
-            Fact::World(WorldFact::CertificateExpired { .. } | WorldFact::CertificateRenewed { .. }) => StepKind::Admin,
+            Fact::World(
+                WorldFact::CertificateExpired { .. }
+                | WorldFact::CertificateRenewed { .. }
+                | WorldFact::TokenRefreshFailed { .. }
+                | WorldFact::TokenExpired { .. },
+            ) => StepKind::Admin,
             Fact::Transaction(TransactionFact::TransactionTimedOut { .. }) => StepKind::Error,
             Fact::Network(
                 NetworkFact::AccessDenied { is_repeated: false, .. }
                 | NetworkFact::LoginRefused { is_repeated: false, .. }
+                | NetworkFact::TokenRefused { is_repeated: false, .. }
                 | NetworkFact::CertificateRefused { is_repeated: false, .. },
             ) => StepKind::Error,
             _ => return None,

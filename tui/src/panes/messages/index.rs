@@ -223,6 +223,7 @@ impl Builder<'_> {
             | NetworkFact::ConnectionClosed { .. }
             | NetworkFact::ClientAuthenticated { .. }
             | NetworkFact::LoginRefused { .. }
+            | NetworkFact::TokenRefused { .. }
             | NetworkFact::AccessDenied { .. }
             | NetworkFact::CertificateRefused { .. } => {}
         }
