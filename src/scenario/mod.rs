@@ -24,6 +24,7 @@ mod reader;
 
 pub(crate) use format::canonical::run_text;
 pub(crate) use format::limits::FAULTS_MAX;
+pub(crate) use format::passwords::without_passwords;
 pub(crate) use reader::amount::{time as read_time, time_text};
 use reader::chaos::CHAOS_KINDS;
 pub(crate) use reader::client_names::is_reserved;
@@ -51,6 +52,7 @@ pub use parts::model::{
     ClockSpec, Cluster, Comparison, ConsumerSpec, CountSpec, DiskSpec, Expectation, Functions, Load, NetworkSpec, ProducerSpec,
     Promise, RuleBlock, Scenario, ScenarioKind, ServerSpec, ServiceSpec, Vary,
 };
+pub(crate) use parts::security_model::TokenSpec;
 pub use parts::security_model::{Holder, Security, SecurityFault, UserSpec, Validity};
 pub(crate) use parts::trigger_match::{ActionCounter, RecordCounter};
 pub use reader::answers::{ANSWERED_APIS, WITH_GROUP, WITH_TOPICS};

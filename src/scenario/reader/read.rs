@@ -7,6 +7,7 @@ use std::path::Path;
 
 use crate::choice::Luck;
 use crate::client::admin::AdminSetup;
+use crate::config::known::{HIDDEN, is_password};
 use crate::config::{Profile, Value};
 use crate::encoding::read_text;
 use crate::scenario::changes::settings::{Given, Settings};
@@ -14,9 +15,11 @@ use crate::scenario::error::{Read, ScenarioError, SourceText};
 use crate::scenario::format::canonical::normalized;
 use crate::scenario::format::document::{KeyItem, ReadTable, parse};
 use crate::scenario::format::limits;
+use crate::scenario::format::passwords::hide_passwords;
 use crate::scenario::format::tables::{EDITION_MAX, SCENARIO};
 use crate::scenario::parts::geography::Geography;
 use crate::scenario::parts::model::{Expectation, Functions, Scenario, ScenarioKind};
+use crate::scenario::parts::security_model::TokenSpec;
 use crate::scenario::reader::admin::{admin, topic_sizes, without_effect};
 use crate::scenario::reader::chaos::{ReadChaos, chaos};
 use crate::scenario::reader::client_names::{ADMIN_ID, ClientNames};
@@ -73,6 +76,24 @@ impl Scenario {
         let all: Vec<_> = self.settings.iter().chain(settings).cloned().collect();
         read_with(&self.text, &self.file, &all)
     }
+
+    /// Returns the users who authenticate with tokens in the run with `seed`.
+    ///
+    /// These values are parsed on demand, because the public types have no field for them. They were validated when the scenario
+    /// was read.
+    pub(crate) fn tokens(&self, seed: u64) -> Vec<TokenSpec> {
+        let read = || -> Read<Vec<TokenSpec>> {
+            let source = SourceText::new(&self.file, &self.text);
+            let document = parse(source)?;
+            let root = ReadTable::open(source, document.get_ref(), document.span(), &SCENARIO)?;
+            // The scenario of a run does not keep the settings that `[[vary]]` selected, so select them again.
+            let settings = self.settings.iter().cloned().chain(self.pick(&vary(&root)?.0, seed));
+            let settings: Vec<_> = settings.map(|(key, value)| (format!("{key}={value}"), key, value)).collect();
+            let given: Vec<Given<'_>> = settings.iter().map(|(text, key, value)| from_command(key, value, text)).collect();
+            Ok(users(&root, &Settings::new(&given, &root)?, &mut self.cluster.config.clone())?.1)
+        };
+        if self.security.users.is_empty() { Vec::new() } else { read().unwrap_or_default() }
+    }
 }
 
 impl ScenarioFile {
@@ -126,6 +147,11 @@ pub(in crate::scenario) fn read_drawn(text: &str, file: &str, settings: &[(Strin
 fn read_parts(text: &str, file: &str, settings: &[(String, String)], tries_all: bool) -> Read<Scenario> {
     let source = SourceText::new(file, text);
     let document = parse(source)?;
+    if let Some(hidden) = hide_passwords(text, document.get_ref()) {
+        return read_parts(&hidden, file, settings, tries_all);
+    }
+    let hidden = |(key, value): &(String, String)| (key.clone(), if is_password(key) { HIDDEN.to_owned() } else { value.clone() });
+    let settings: Vec<(String, String)> = settings.iter().map(hidden).collect();
     let root = ReadTable::open(source, document.get_ref(), document.span(), &SCENARIO)?;
     let written: Vec<String> = settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
     let given: Vec<Given<'_>> = settings.iter().zip(&written).map(|((key, value), text)| from_command(key, value, text)).collect();
@@ -142,7 +168,7 @@ fn read_parts(text: &str, file: &str, settings: &[(String, String)], tries_all: 
     root.close();
     text.clone_into(&mut scenario.text);
     file.clone_into(&mut scenario.file);
-    (scenario.settings, scenario.vary) = (settings.to_vec(), vary);
+    (scenario.settings, scenario.vary) = (settings, vary);
     Ok(scenario)
 }
 
@@ -187,7 +213,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>) -> Read<Scenario> {
     let duration = duration(root)?;
     let end = Instant::ZERO.plus(duration);
     let (mut cluster, mut no_effect) = cluster(root, profile, settings)?;
-    let users = users(root, settings, &mut cluster.config)?;
+    let (users, tokens) = users(root, settings, &mut cluster.config)?;
     let topics = topics(root, &cluster, settings, &mut no_effect)?;
     let clients = ClientNames::read(root, settings)?;
     let admin_setup = admin_setup(&clients, profile, cluster.brokers);
@@ -208,6 +234,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>) -> Read<Scenario> {
         clients,
         has_applications: has_applications(root),
         users: users.into_iter().map(|user| (user.name.clone(), user)).collect(),
+        tokens,
         end,
     };
     // Parse the regions after the processes, because regions list processes. The racks are derived from the regions afterward.

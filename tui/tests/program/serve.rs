@@ -15,6 +15,7 @@ use tribunal_wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest
 use tribunal_wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use tribunal_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
 use tribunal_wire::messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
+use tribunal_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use tribunal_wire::{Reader, Uuid, Version, Wire};
 
 /// A running `tribunal serve` process, which is killed on drop.
@@ -25,11 +26,21 @@ pub(super) struct Served {
 }
 
 impl Served {
+    /// Starts a cluster with a control port, and also returns that port's address.
+    pub(super) fn with_control(arguments: &[&str]) -> (Self, String) {
+        let (served, control) = Self::spawn(&[arguments, &["--control", "0"]].concat());
+        (served, control.expect("it prints the address of the control port"))
+    }
+
     fn start() -> Self {
         Self::start_with(&[])
     }
 
     pub(super) fn start_with(arguments: &[&str]) -> Self {
+        Self::spawn(arguments).0
+    }
+
+    fn spawn(arguments: &[&str]) -> (Self, Option<String>) {
         let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
             .args(["serve", "--port", "0"])
             .args(arguments)
@@ -38,10 +49,14 @@ impl Served {
             .spawn()
             .expect("the binary was built");
         let mut output = BufReader::new(child.stdout.take().expect("its output is a pipe"));
-        let ready =
-            std::iter::repeat_with(|| next_line(&mut output)).find(|line| !line.starts_with("security: ")).unwrap_or_default();
+        let is_note = |line: &String| line.starts_with("security: ") || line.starts_with("warning: ");
+        let mut ready = std::iter::repeat_with(|| next_line(&mut output)).find(|line| !is_note(line)).unwrap_or_default();
+        let control = ready.strip_prefix("control: ").map(str::to_owned);
+        if control.is_some() {
+            ready = next_line(&mut output);
+        }
         let addresses = ready.strip_prefix("ready: bootstrap.servers=").expect("it says where it listens");
-        Self { addresses: addresses.split(',').map(str::to_owned).collect(), child, output }
+        (Self { addresses: addresses.split(',').map(str::to_owned).collect(), child, output }, control)
     }
 
     /// Runs a shell command and returns the first line of its output.
@@ -119,6 +134,21 @@ impl Client {
         body.write(&mut frame, at);
         let length = i32::try_from(frame.len()).expect("it is short");
         self.socket.write_all(&[&length.to_be_bytes()[..], &frame].concat()).expect("the broker reads");
+    }
+
+    /// Sends an encoded request, and returns everything that the broker sends until it closes the connection.
+    pub(super) fn send_last(mut self, frame: &[u8]) -> Vec<u8> {
+        let length = i32::try_from(frame.len()).expect("it is short");
+        self.socket.write_all(&[&length.to_be_bytes()[..], frame].concat()).expect("the broker reads");
+        let mut received = Vec::new();
+        self.socket.read_to_end(&mut received).expect("the broker closes the connection");
+        received
+    }
+
+    /// Selects a SASL mechanism and returns the error code.
+    pub(super) fn select_mechanism(&mut self, mechanism: &str) -> i16 {
+        let request = SaslHandshakeRequest { mechanism: mechanism.to_owned(), ..Default::default() };
+        self.ask::<SaslHandshakeResponse>(17, 1, i16::MAX, &request).expect("it responds").error_code
     }
 
     /// Reads the next response. Returns `None` if the connection is closed.
@@ -282,7 +312,7 @@ fn what_is_not_kafka_is_closed_and_named() {
 }
 
 /// Sends a control command over a new connection and returns the response.
-fn order(control: &str, order: &str) -> serde_json::Value {
+pub(super) fn order(control: &str, order: &str) -> serde_json::Value {
     let mut stream = TcpStream::connect(control).expect("it listens");
     writeln!(stream, "{order}").expect("it reads");
     serde_json::from_str(&next_line(&mut BufReader::new(stream))).expect("it answers with JSON")
@@ -430,9 +460,7 @@ fn keys_of_a_scenario_without_an_effect_are_named() {
 /// Authenticates with SASL/PLAIN and returns the error code.
 pub(super) fn log_in(client: &mut Client, user: &str, password: &str) -> i16 {
     use tribunal_wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
-    use tribunal_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
-    let greeting = SaslHandshakeRequest { mechanism: "PLAIN".to_owned(), ..Default::default() };
-    assert_eq!(client.ask::<SaslHandshakeResponse>(17, 1, i16::MAX, &greeting).expect("it answers").error_code, 0);
+    assert_eq!(client.select_mechanism("PLAIN"), 0);
     let login = SaslAuthenticateRequest { auth_bytes: format!("\0{user}\0{password}").into(), ..Default::default() };
     client.ask::<SaslAuthenticateResponse>(36, 2, 2, &login).expect("it answers").error_code
 }

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use tribunal::live::ClusterText;
+use tribunal::live::{ClusterText, Live};
 use tribunal::scenario::{Scenario, is_user_name};
-use tribunal_serve::security::{Protected, Protection, Protocol, UserFiles};
+use tribunal_serve::security::{ControlToken, MECHANISMS_KEY, OAUTHBEARER, Protected, Protection, Protocol, UserFiles};
 use tribunal_tui::files::{CommandPaths, OutputKind};
 
 use crate::commands::output;
@@ -57,16 +57,23 @@ impl SecurityOptions {
         Self { tls: own(&self.tls), passwords: own(&self.passwords), ..self.clone() }
     }
 
+    /// Returns the directory of credentials, or `None` if the cluster is not secured.
+    pub(super) fn folder(&self) -> Option<&PathBuf> {
+        self.tls.as_ref().or(self.passwords.as_ref())
+    }
+
     /// Adds the credential files and client configurations to `paths`.
     pub(super) fn declare_outputs(&self, paths: CommandPaths, scenario: Option<&Scenario>) -> Result<CommandPaths, Problem> {
-        let Some(folder) = self.tls.as_ref().or(self.passwords.as_ref()) else { return Ok(paths) };
+        let Some(folder) = self.folder() else { return Ok(paths) };
         let users = users_of(scenario).into_iter().chain(self.user.iter().map(String::as_str)).map(Some);
         let files = users.chain([None]).flat_map(|user| {
-            let UserFiles { authority, password, certificate, key, keystore, properties, conf } = UserFiles::of(folder, user);
-            [authority, password, certificate, key, keystore, properties, conf]
+            let files = UserFiles::of(folder, user);
+            let token = files.token();
+            let UserFiles { authority, password, certificate, key, keystore, properties, conf } = files;
+            [authority, password, token, certificate, key, keystore, properties, conf]
         });
         let option = if self.tls.is_some() { "--tls" } else { "--passwords" };
-        Ok(paths.writing(option, files.collect::<BTreeSet<_>>(), OutputKind::Managed)?)
+        Ok(paths.writing(option, files.chain([ControlToken::path(folder)]).collect::<BTreeSet<_>>(), OutputKind::Managed)?)
     }
 
     /// Adds the users given with `--user` to the cluster, and returns the cluster with the security settings of its ports. Returns
@@ -97,7 +104,7 @@ impl SecurityOptions {
         if self.tls.is_none() && scenario.is_some_and(|scenario| !scenario.security.certificates.is_empty()) {
             return Err(Problem::with_help("the scenario defines certificates, but TLS is not enabled", "pass --tls DIRECTORY"));
         }
-        let folder = self.tls.clone().or_else(|| self.passwords.clone());
+        let folder = self.folder().cloned();
         if folder.is_none() && !users.is_empty() {
             return Err(Problem::with_help(
                 "a directory is required for the users' passwords",
@@ -109,9 +116,15 @@ impl SecurityOptions {
 }
 
 /// Returns the warning, if any, to print when other machines can reach the ports.
-pub(super) fn warning(protocol: Protocol, host: &str) -> Option<String> {
+pub(super) fn warning(Protected { protocol, users, .. }: &Protected, live: &Live, host: &str) -> Option<String> {
     if protocol.is_open_to_all() {
         return Some(format!("warning: anyone who can reach {host} can read and write records"));
+    }
+    let is_listed = live.cluster_setting(MECHANISMS_KEY).is_some_and(|mechanisms| mechanisms.contains(OAUTHBEARER));
+    if protocol.has_sasl() && (is_listed || users.iter().any(|user| live.world().token_of(user).is_some())) {
+        return Some(format!(
+            "warning: OAUTHBEARER tokens are not signed, so anyone who can reach {host} can authenticate as any user"
+        ));
     }
     (!protocol.has_tls()).then(|| {
         format!("warning: without --tls, anyone who can intercept traffic to {host} can read records and SASL/PLAIN passwords")
