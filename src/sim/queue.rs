@@ -231,6 +231,18 @@ impl EventQueue {
         self.messages.push(Reverse(QueueEntry { at, tie: UNDRAWN, process, source, sequence, what: flight }));
     }
 
+    /// Removes the in-flight messages that match `is_meant`, and returns them in send order.
+    pub(super) fn take_messages(&mut self, is_meant: impl Fn(&Flight) -> bool) -> Vec<Arc<Flight>> {
+        let mut taken = Vec::new();
+        self.messages.retain(|Reverse(entry)| {
+            let is_taken = is_meant(&entry.what);
+            taken.extend(is_taken.then(|| Arc::clone(&entry.what)));
+            !is_taken
+        });
+        taken.sort_unstable_by_key(|flight| flight.sequence);
+        taken
+    }
+
     /// Sets or reschedules a timer.
     pub(super) fn set(&mut self, process: ProcessIndex, timer: Timer, at: Instant) {
         self.set_timer(Self::timer_index(process, timer), at);

@@ -15,7 +15,8 @@
 //! The timings were measured on Linux 6.18.
 //!
 //! Invariant: a message that is waiting for retransmission counts as in flight. The message is eventually delivered or dropped, and
-//! an event records the outcome.
+//! an event records the outcome. A message is never delivered unless all earlier messages in the same direction of its connection
+//! have been delivered.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -68,7 +69,7 @@ pub(super) struct Recovery {
     attempts: u32,
     /// The time of the next retransmission. A retransmission that is queued for any other time is stale.
     due: Instant,
-    /// Messages that arrive by this time were sent before the loss, so they are not blocked.
+    /// Messages that arrive by this time were sent before the latest loss, so that loss does not block them.
     passes_until: Instant,
     why: DropReason,
     fault: Option<FaultIndex>,
@@ -79,7 +80,12 @@ pub(super) struct Recovery {
 impl Recovery {
     /// Returns whether newly sent messages must wait for the retransmission.
     fn is_holding(&self) -> bool {
-        !self.is_only_unacknowledged || self.attempts > 0
+        !self.is_only_unacknowledged || self.attempts > 0 || !self.held.is_empty()
+    }
+
+    /// Returns whether a message that was sent before `flight` is blocked.
+    fn holds_earlier_than(&self, flight: &Flight) -> bool {
+        self.held.front().is_some_and(|oldest| oldest.sequence < flight.sequence)
     }
 
     /// Queues a message behind the lost message, because TCP delivers in order (head-of-line blocking).
@@ -112,7 +118,9 @@ impl World {
     /// until the lost message arrives.
     pub(super) fn is_ahead(&self, flight: &Flight) -> bool {
         let recoveries = &self.network.recoveries;
-        let is_behind = |recovery: &Recovery| recovery.is_holding() && self.now > recovery.passes_until;
+        let is_behind = |recovery: &Recovery| {
+            recovery.holds_earlier_than(flight) || (recovery.is_holding() && self.now > recovery.passes_until)
+        };
         !recoveries.is_empty() && recoveries.get(&flight.stream()).is_some_and(is_behind)
     }
 
@@ -191,6 +199,9 @@ impl World {
         let (there, back) = (self.network.faults.cut(from, to), self.network.faults.cut(to, from));
         let arrives = there.is_none() && !self.is_silent(to) && !self.loses_again(&recovery);
         let is_acknowledged = back.is_none();
+        if arrives {
+            self.hold_later_messages(&mut recovery);
+        }
         if arrives && is_acknowledged {
             return self.release(recovery);
         }
@@ -213,6 +224,23 @@ impl World {
         self.schedule_retransmission(stream, due);
     }
 
+    /// Blocks the in-flight messages that were sent after the oldest blocked message. A message that is lost on arrival can be
+    /// followed by messages that are still in flight when it is retransmitted or dropped, and those messages must not overtake it.
+    fn hold_later_messages(&mut self, recovery: &mut Recovery) {
+        let Some(stream @ (number, way)) = recovery.held.front().map(|oldest| oldest.stream()) else { return };
+        let now = self.now;
+        let Some(last_arrival) = self.network.get_mut(number).map(|known| known.last_arrival(way)).filter(|at| **at >= now) else {
+            return;
+        };
+        let later = self.queue.take_messages(|flight| flight.stream() == stream && recovery.holds_earlier_than(flight));
+        let earlier = self.queue.in_flight().filter(|(_, flight)| flight.stream() == stream);
+        *last_arrival = earlier.map(|(at, _)| at).max().unwrap_or(now);
+        for flight in later {
+            self.tell_held(&flight, DropReason::Silenced, recovery.fault);
+            recovery.hold(flight);
+        }
+    }
+
     /// Delivers the oldest message, followed by all messages that were blocked behind it.
     fn release(&mut self, recovery: Recovery) {
         // The blocked messages are sent once the oldest message is acknowledged. If only the acknowledgment was lost, the oldest
@@ -227,7 +255,8 @@ impl World {
     }
 
     /// Drops all blocked messages and resets the connection after the retransmission limit is reached.
-    fn give_up(&mut self, connection: &Connection, recovery: Recovery) {
+    fn give_up(&mut self, connection: &Connection, mut recovery: Recovery) {
+        self.hold_later_messages(&mut recovery);
         let (why, fault) = (recovery.why, recovery.fault);
         self.drop_held(recovery, why, fault);
         if connection.is_open {
@@ -272,8 +301,12 @@ impl World {
         }
         let streams: Vec<_> = self.network.recoveries.keys().copied().collect();
         for (number, way) in streams {
-            if self.network.get(number).is_some_and(|connection| connection.ends(way).0 == process) {
-                self.discard_held(number, way, DropReason::SenderDied);
+            if self.network.get(number).is_some_and(|connection| connection.ends(way).0 == process)
+                && let Some(mut recovery) = self.network.recoveries.remove(&(number, way))
+            {
+                // The gap will never be filled, so the receiver cannot read the messages that follow it either.
+                self.hold_later_messages(&mut recovery);
+                self.drop_held(recovery, DropReason::SenderDied, None);
             }
         }
     }

@@ -6,6 +6,7 @@ mod account;
 mod answer_faults;
 mod as_kafka;
 mod broken_rules;
+mod connections;
 mod determinism;
 mod doom;
 mod encodings;
