@@ -3,7 +3,8 @@
 //! The client's operating system retransmits its connection request (SYN) until one attempt gets through. Any requests that the
 //! client sent in the meantime are then delivered. Kafka clients, including brokers that act as clients, time out before the
 //! operating system does. The timeout starts at `socket.connection.setup.timeout.ms` and doubles after each failure, up to
-//! `socket.connection.setup.timeout.max.ms`.
+//! `socket.connection.setup.timeout.max.ms`. The timeout returns to its initial value when a connection is established or the
+//! client restarts.
 //!
 //! On a healthy link, a simulated connection is established instantly and needs no entry in the event queue.
 //!
@@ -69,7 +70,7 @@ impl World {
     /// Starts establishing a new connection. If a fault blocks the handshake in either direction, the client's requests wait for
     /// the connection.
     pub(super) fn begin_connecting(&mut self, number: ConnectionNumber) {
-        let Some((why, fault)) = self.obstacle(number) else { return };
+        let Some((why, fault)) = self.obstacle(number) else { return self.reset_setup_timeout(number) };
         let since = self.now;
         let gives_up = since.plus(self.setup_timeout(number));
         let attempt = Attempt { since, asked: 1, gives_up, why, fault, held: VecDeque::new() };
@@ -123,7 +124,7 @@ impl World {
             self.network.attempts.insert(number, attempt);
             return;
         }
-        self.network.setup_failures.remove(&peer);
+        self.reset_setup_timeout(number);
         // The server may have restarted since the client started connecting.
         let incarnation = self.slots[server].incarnation;
         if let Some(connection) = self.network.get_mut(number) {
@@ -132,6 +133,14 @@ impl World {
         for flight in attempt.held {
             let latency = self.latency_again(&flight);
             self.schedule(flight, latency);
+        }
+    }
+
+    /// Resets the client's setup timeout after a handshake has reached the server (`ClusterConnectionStates.ready`). A server that
+    /// is down refuses the connection, which does not reset the timeout.
+    fn reset_setup_timeout(&mut self, number: ConnectionNumber) {
+        if let Some(connection) = self.network.get(number).copied().filter(|connection| self.slots[connection.server].is_up) {
+            self.network.setup_failures.remove(&(connection.client, connection.server, connection.purpose));
         }
     }
 

@@ -204,6 +204,7 @@ impl Network {
 
     /// Closes and returns all connections of a client that has terminated.
     pub(super) fn forget_client(&mut self, client: ProcessIndex) -> Vec<ConnectionNumber> {
+        self.setup_failures.retain(|(owner, ..), _| *owner != client);
         // Emit no per-connection events, because the event for the process's termination covers them.
         let numbers = self.routes.get_mut(client.as_usize()).map(std::mem::take).unwrap_or_default();
         let outside = self.connections.iter().filter(|connection| connection.is_outside && connection.client == client);

@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::event::{Event, Fact, NetworkFact, Purpose};
+use tribunal::event::{CloseReason, Event, Fact, NetworkFact, Purpose};
 use tribunal::ids::{ProcessId, Step};
 use tribunal::scenario::Scenario;
+use tribunal::time::Duration;
 use tribunal::trial::{Outcome, Trial};
 
 fn run(text: &str, seed: u64) -> Outcome {
@@ -103,4 +104,55 @@ fn every_connection_keeps_its_order_under_random_link_faults() {
     let held: usize =
         (0..300).map(|seed| assert_in_order(run(&unreliable_link(seed), seed).events(), &format!("seed {seed}"))).sum();
     assert!(held > 1_000, "only {held} messages waited for a retransmission");
+}
+
+/// Returns the duration of each connection attempt that timed out.
+fn setup_timeouts(text: &str) -> Vec<Duration> {
+    let (mut opened, mut timeouts) = (BTreeMap::new(), Vec::new());
+    for event in run(text, 1).events() {
+        match event.fact {
+            Fact::Network(NetworkFact::ConnectionOpened { connection, .. }) => {
+                opened.insert(connection, event.at);
+            }
+            Fact::Network(NetworkFact::ConnectionClosed { connection, why: CloseReason::SetupTimedOut, .. }) => {
+                timeouts.extend(opened.get(&connection).map(|at| event.at.since(*at)));
+            }
+            _ => {}
+        }
+    }
+    timeouts
+}
+
+#[test]
+fn a_successful_connection_resets_the_setup_timeout() {
+    let text = r#"name = "setup-timeout"
+        duration = "105s"
+        profile = "kafka"
+        randomness = "none"
+        cluster = { brokers = 2 }
+        topics = [{ name = "t", assignment = [[1]] }]
+        faults = [
+            { at = "0s", cut = ["p1", "b1"], heal-after = "70s" },
+            { at = "80s", crash = "b1", restart-after = "1s" },
+            { at = "85s", cut = ["p1", "b1"], heal = "never" },
+        ]
+        [[producers]]
+        id = "p1"
+        topic = "t"
+        config = { "delivery.timeout.ms" = 40000, "request.timeout.ms" = 35000 }
+        send = [{ at = "1s", value = "a" }, { at = "75s", value = "b" }, { at = "90s", value = "c" }]"#;
+    assert_eq!(setup_timeouts(text), [10, 20, 30, 10].map(Duration::from_secs));
+}
+
+#[test]
+fn a_restarted_client_starts_with_the_initial_setup_timeout() {
+    let text = r#"name = "setup-timeout"
+        duration = "50s"
+        profile = "kafka"
+        randomness = "none"
+        cluster = { brokers = 1 }
+        topics = [{ name = "t" }]
+        producers = [{ id = "p1", topic = "t", load = { rate = 1 } }]
+        faults = [{ at = "0s", cut = ["p1", "b1"], heal = "never" }, { at = "35s", crash = "p1", restart-after = "1s" }]"#;
+    assert_eq!(setup_timeouts(text), [10, 20, 10].map(Duration::from_secs));
 }
