@@ -226,6 +226,9 @@ impl World {
             PendingInput::Message(flight) => self.receive(flight)?,
             PendingInput::Command(command) => (Input::Command(command), Trail::NONE),
             PendingInput::ShutDown(request) => (Input::Command(Command::ShutDown), Trail { cause: request, ..Trail::NONE }),
+            PendingInput::RemoveMember(group, member, cause) => {
+                (Input::Command(Command::RemoveMember(group, member)), Trail { cause, ..Trail::NONE })
+            }
             PendingInput::Deadline => {
                 let slot = &mut self.slots[index];
                 slot.is_deadline_queued = false;

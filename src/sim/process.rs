@@ -15,7 +15,7 @@ use crate::client::consumer::{Consumer, ConsumerSetup};
 use crate::client::producer::{Producer, ProducerSetup};
 use crate::client::service::{Service, ServiceSetup};
 use crate::context::{Command, Context, Effect, Input, Machine};
-use crate::event::{CrashKind, FaultIndex};
+use crate::event::{CrashKind, FaultIndex, GroupId, MemberId};
 use crate::ids::{Incarnation, ProcessId, Step};
 use crate::node::{Node, NodeSetup};
 use crate::scenario::Functions;
@@ -193,6 +193,8 @@ pub(super) enum PendingInput {
     Command(Command),
     /// A controlled shutdown request, with the step number of its `ShutdownRequested` event.
     ShutDown(Step),
+    /// The removal of a group member by a response fault, with the step number of its `RequestRefused` event.
+    RemoveMember(GroupId, MemberId, Step),
 }
 
 impl Slot {

@@ -3,7 +3,9 @@
 #![allow(clippy::expect_used, clippy::indexing_slicing, reason = "a test that finds nothing there fails, as it should")]
 
 use tribunal::error::ErrorCode;
-use tribunal::event::{ApiKey, ClientFact, DropReason, Event, Fact, FaultIndex, LogFact, MessageFacts, NetworkFact};
+use tribunal::event::{
+    ApiKey, ClientFact, DropReason, Event, Fact, FaultIndex, GroupFact, LeaveReason, LogFact, MessageFacts, NetworkFact,
+};
 use tribunal::ids::{ProcessId, Step};
 use tribunal::scenario::{Scenario, stories};
 use tribunal::time::Duration;
@@ -170,5 +172,43 @@ fn the_answer_at_the_cursor_can_be_dropped() {
             .map(|sent| events(&after)[usize::try_from(sent.0).expect("a step fits")].at)
             .collect();
         assert_eq!(dropped, [answer.at]);
+    }
+}
+
+#[test]
+fn an_injected_unknown_member_id_removes_the_member() {
+    for (protocol, api) in [
+        ("classic", "Heartbeat"),
+        ("classic", "OffsetCommit"),
+        ("consumer", "ConsumerGroupHeartbeat"),
+        ("consumer", "OffsetCommit"),
+    ] {
+        let text = format!(
+            r#"name = "unknown-member"
+            edition = 2
+            duration = "35s"
+            profile = "kafka"
+            cluster = {{ brokers = 1, config = {{ "offsets.topic.num.partitions" = 1, "offsets.topic.replication.factor" = 1 }} }}
+            topics = [{{ name = "orders" }}]
+            producers = [{{ id = "shop", topic = "orders", load = {{ from = "10s", rate = 2 }} }}]
+            consumers = [{{ id = "c1", group = "g", topics = ["orders"], config = {{ "group.protocol" = "{protocol}" }} }}]
+            faults = [{{ at = "20s", response = "{api}=UNKNOWN_MEMBER_ID" }}]"#
+        );
+        let scenario = Scenario::read(&text, "unknown-member.toml").unwrap_or_else(|error| panic!("{error}"));
+        let outcome = Trial::of(&scenario).run(1);
+        let events = events(&outcome);
+        let refused = events.iter().find(|event| matches!(event.fact, Fact::Network(NetworkFact::RequestRefused { .. })));
+        let refused = refused.expect("the fault fired");
+        let left: Vec<_> = events.iter().filter(|event| matches!(event.fact, Fact::Group(GroupFact::MemberLeft { .. }))).collect();
+        let [left] = left[..] else { panic!("{protocol} {api}: {left:?}") };
+        assert!(matches!(left.fact, Fact::Group(GroupFact::MemberLeft { why: LeaveReason::Injected, .. })), "{left:?}");
+        assert!(cause::why(events, left.step).contains(&refused.step), "{protocol} {api}: the removal leads to the fault");
+        let is_assigned = |event: &&Event| match &event.fact {
+            Fact::Client(ClientFact::PartitionsAssigned { partitions, .. }) => !partitions.is_empty(),
+            _ => false,
+        };
+        let assigned = events.iter().filter(is_assigned).find(|event| event.step > left.step).map(|event| event.at.since(left.at));
+        assert!(assigned.is_some_and(|wait| wait < Duration::from_secs(6)), "{protocol} {api}: reassigned after {assigned:?}");
+        assert_eq!(tribunal::trial::failures(&scenario, &outcome.checks).count(), 0, "{protocol} {api}: {:?}", outcome.checks);
     }
 }

@@ -301,6 +301,9 @@ impl Machine for Broker {
                 let step = self.lifecycle.begin_shutdown(&self.core, cx);
                 self.live_on(step, cx);
             }
+            Input::Command(Command::RemoveMember(group, member)) => {
+                self.coordinate_groups(cx, |coordinator, ctx| coordinator.remove_member(&group, &member, ctx));
+            }
             Input::Command(_) => panic!("scenarios send this command only to clients"),
         }
         self.settle_disks(cx);

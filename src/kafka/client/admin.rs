@@ -473,7 +473,12 @@ impl Machine for Admin {
             }
             Input::Command(Command::Ask(request)) => self.enqueue(AdminCommand::Other(request), cx),
             Input::Command(
-                Command::Send(_) | Command::Transact(..) | Command::Consume(_) | Command::Service(_) | Command::ShutDown,
+                Command::Send(_)
+                | Command::Transact(..)
+                | Command::Consume(_)
+                | Command::Service(_)
+                | Command::RemoveMember(..)
+                | Command::ShutDown,
             ) => {
                 unreachable!("scenario validation sends only admin commands to an admin client")
             }

@@ -313,6 +313,7 @@ impl Machine for Producer {
                 | Command::Transactions(_)
                 | Command::Consume(_)
                 | Command::Service(_)
+                | Command::RemoveMember(..)
                 | Command::ShutDown,
             ) => {
                 unreachable!("scenario validation sends only producer commands to a producer")

@@ -20,7 +20,7 @@ use super::writes::{OnCommit, ParkedWrite};
 use tribunal_model::context::ReplyTo;
 use tribunal_model::dispatch;
 use tribunal_model::error::ErrorCode;
-use tribunal_model::event::{GroupFact, GroupId, GroupState, MemberId};
+use tribunal_model::event::{GroupFact, GroupId, GroupState, LeaveReason, MemberId};
 use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::protocol::{
     ConsumerGroupHeartbeatRequest, HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, LeaveGroupRequest, LeaveGroupResponse,
@@ -67,6 +67,25 @@ impl GroupCoordinator {
         let handled = dispatch!(GroupCoordinator: request => self.try_handle(request, reply_to, ctx));
         if let Err(code) = handled {
             ctx.reply(reply_to, request.refused(code));
+        }
+    }
+
+    /// Removes a member that a response fault has reported as unknown. Does nothing if this broker does not coordinate the group or
+    /// if the group has no such member.
+    pub fn remove_member(&mut self, id: &GroupId, member: &MemberId, ctx: &mut CoordinatorContext<'_, '_>) {
+        let Ok(shard_id) = self.shard_of(id, ctx) else { return };
+        match self.shard_mut(shard_id).groups.get_mut(id) {
+            Some(Group::Classic(group)) => {
+                let mut out = ClassicOutcome::default();
+                group.remove_by_fault(member, ctx.classic_rules(), &mut out);
+                self.apply_classic_outcome(shard_id, id, out, ctx);
+            }
+            Some(Group::Consumer(group)) if group.members().contains_key(member) => {
+                let decision = group.remove_members(&[member.clone()].into(), LeaveReason::Injected, ctx.environment(id));
+                // If the records cannot be appended, the member stays in the group until it rejoins or its session expires.
+                let _ = self.apply_decision(shard_id, id, decision, ctx);
+            }
+            Some(Group::Consumer(_)) | None => {}
         }
     }
 }

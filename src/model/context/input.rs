@@ -82,6 +82,8 @@ pub enum Command {
     Consume(ConsumerCommand),
     /// Passes a call from a service to one of its Kafka clients.
     Service(Box<ServiceCall>),
+    /// Instructs a group's coordinator to remove a member, because a response fault has reported that member as unknown.
+    RemoveMember(GroupId, MemberId),
     /// Instructs a server to shut down gracefully (SIGTERM).
     ShutDown,
 }

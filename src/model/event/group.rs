@@ -182,6 +182,8 @@ pub enum LeaveReason {
     Replaced,
     /// An admin client removed the member.
     Removed,
+    /// A response fault rejected one of the member's requests with UNKNOWN_MEMBER_ID.
+    Injected,
 }
 
 tagged_enum!(LeaveReason {
@@ -190,6 +192,7 @@ tagged_enum!(LeaveReason {
     2 RebalanceTimedOut "rebalance timeout",
     3 Replaced "replaced by a new instance",
     4 Removed "removed by an admin",
+    5 Injected "injected UNKNOWN_MEMBER_ID",
 });
 
 /// The properties of a group member at the time it joined.

@@ -1,6 +1,7 @@
-//! Finds the partitions and the group that a request refers to, so that faults can be limited to one topic or group.
+//! Finds the partitions, the group and the group members that a request refers to, so that faults can be applied to them.
 
 use super::{NamedPartition, Request};
+use crate::event::{GroupId, MemberId};
 use crate::ids::TopicPartition;
 
 impl Request {
@@ -40,5 +41,22 @@ impl Request {
             _ => return None,
         };
         Some(group)
+    }
+
+    /// Returns the group members on whose behalf the request is sent, each with its group.
+    #[must_use]
+    pub fn members(&self) -> Vec<(GroupId, MemberId)> {
+        let (group, members): (_, Vec<_>) = match self {
+            Self::JoinGroup(request) => (&request.group, vec![&request.member]),
+            Self::SyncGroup(request) => (&request.group, vec![&request.member]),
+            Self::Heartbeat(request) => (&request.group, vec![&request.member]),
+            Self::LeaveGroup(request) => (&request.group, request.members.iter().map(|(member, _)| member).collect()),
+            Self::ConsumerGroupHeartbeat(request) => (&request.group, vec![&request.member]),
+            Self::OffsetCommit(request) => (&request.group, vec![&request.member]),
+            Self::OffsetFetch(request) => (&request.group, request.member.iter().map(|sender| &sender.member).collect()),
+            Self::TxnOffsetCommit(request) => (&request.group, vec![&request.member]),
+            _ => return Vec::new(),
+        };
+        members.into_iter().filter(|member| !member.is_empty()).map(|member| (group.clone(), member.clone())).collect()
     }
 }

@@ -4,6 +4,9 @@
 //! A rejected request never reaches the broker's state machine. A request that is not rejected is processed normally, and the fault
 //! is applied when the response leaves the server.
 //!
+//! Kafka returns UNKNOWN_MEMBER_ID only to a client that is not in the group. A fault that injects this error therefore also
+//! removes the member. Otherwise, the client would rejoin with a new member ID, and the rebalance would wait for the old member.
+//!
 //! Overlapping response faults all take effect. Delays are added together. If two faults would both reject or drop the same call,
 //! the second fault applies to the next call instead.
 //!
@@ -22,7 +25,7 @@ use crate::protocol::Request;
 use crate::scenario::{AnswerHarm, AnswerSpec};
 use crate::sim::carry::wants_answer;
 use crate::sim::faults::FaultTask;
-use crate::sim::process::ProcessIndex;
+use crate::sim::process::{PendingInput, ProcessIndex};
 use crate::sim::roles::Roles;
 use crate::sim::world::World;
 use crate::time::{Duration, Trail};
@@ -215,6 +218,12 @@ impl World {
         let sent = self.emit(self.id(server), Trail { cause: refused, origin }, fact);
         let payload = Payload::Response { reply_to, response };
         self.send_with_answer_faults(server, Outgoing { sent, origin, to: client, payload });
+        if code == ErrorCode::UnknownMemberId && matches!(self.id(server), ProcessId::Broker(_)) {
+            for (group, member) in request.members() {
+                // Remove the member before the broker reads any other request.
+                self.slots[server].inbox.push_front(PendingInput::RemoveMember(group, member, refused));
+            }
+        }
         self.take_waiting_input(server);
         true
     }

@@ -84,6 +84,7 @@ impl StoryContext<'_> {
             LeaveReason::RebalanceTimedOut => "it did not rejoin, sync or revoke its partitions within its rebalance timeout",
             LeaveReason::Replaced => "a new process joined with the same group.instance.id",
             LeaveReason::Removed => "an admin removed it",
+            LeaveReason::Injected => "a response fault rejected its request with UNKNOWN_MEMBER_ID",
         };
         // Use the state before the event, because the event removes the member and its assignment.
         let known = self.before.group(group);

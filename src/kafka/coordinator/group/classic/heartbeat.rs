@@ -84,6 +84,19 @@ impl ClassicGroup {
         }
     }
 
+    /// Removes a member or a pending member on behalf of a response fault. Does nothing if the member is unknown.
+    pub fn remove_by_fault(&mut self, member: &MemberId, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
+        if self.pending_members.remove(member) {
+            out.timers.push((ClassicTimer::PendingMember(member.clone()), None));
+        } else if self.members.contains_key(member) {
+            self.remove(member, LeaveReason::Injected, out);
+            self.rebalance(rules, out);
+        } else {
+            return;
+        }
+        self.complete_join_if_all_joined(rules, out);
+    }
+
     /// Removes a pending member that never joined with its assigned member ID (KIP-394).
     pub fn on_pending_member_timeout(&mut self, member: &MemberId, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         if self.pending_members.remove(member) {
