@@ -3,6 +3,7 @@
 //! All of these tests share one binary, because cargo links each test binary separately and runs the binaries sequentially.
 
 mod account;
+mod adaptive_partitioning;
 mod answer_faults;
 mod as_kafka;
 mod broken_rules;

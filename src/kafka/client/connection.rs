@@ -303,7 +303,8 @@ impl<W> Connections<W> {
         available().filter(|broker| Some(load(*broker)) == least).collect()
     }
 
-    fn failures(&self, broker: BrokerId) -> u32 {
+    /// Returns the number of connections to a broker that have been lost since the broker's last response.
+    pub(super) fn failures(&self, broker: BrokerId) -> u32 {
         self.peers.get(usize::from(broker.0)).map_or(0, |peer| peer.failures)
     }
 

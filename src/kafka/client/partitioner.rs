@@ -11,8 +11,7 @@
 //!
 //! Source: Kafka's `BuiltInPartitioner`, `RoundRobinPartitioner` and `Utils.murmur2`; KIP-480, KIP-794.
 //!
-//! This module does not model `partitioner.ignore.keys`, rack awareness or the avoidance of slow leaders
-//! (`partitioner.availability.timeout.ms`, which is disabled by default).
+//! This module does not model `partitioner.ignore.keys` or rack awareness.
 
 use tribunal_model::choice::{ChoiceKind, Odds, Subject};
 use tribunal_model::config::{Partitioner, StickyPartitioner};

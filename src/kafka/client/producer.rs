@@ -241,7 +241,7 @@ impl Producer {
             self.chooser(topic).on_new_batch();
         }
         let needs_candidates = self.chooser(topic).needs_candidates(key);
-        let candidates = if needs_candidates { self.sender.candidates(topic, partitions) } else { Vec::new() };
+        let candidates = if needs_candidates { self.sender.candidates(topic, partitions, cx) } else { Vec::new() };
         self.chooser(topic).choose_partition(key, partitions, &candidates, cx)
     }
 

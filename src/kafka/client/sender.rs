@@ -9,12 +9,14 @@
 //!
 //! Source: Kafka's `Sender`; KIP-91, KIP-951.
 //!
-//! The [`outcome`] module handles Produce responses, and the [`identity`] module manages an idempotent producer's ID and epoch.
+//! The [`outcome`] module handles Produce responses, and the [`identity`] module manages an idempotent producer's ID and epoch. The
+//! [`load`] module reports the load of each partition to the partitioner.
 //!
 //! Tests: golden scripts in `tests/machines/golden/client`; property tests in `tests/machines/properties/producer.rs`; transaction
 //! tests in `tests/runs/transactions_as_kafka.rs` and `tests/runs/refused_batch.rs`.
 
 mod identity;
+mod load;
 mod outcome;
 mod transaction;
 
@@ -26,7 +28,6 @@ use super::backoff::Backoff;
 use super::batch::{BatchKey, PartitionedRecord, ProducerBatch};
 use super::connection::{ClientTimer, Connections};
 use super::metadata::{Metadata, MetadataSetup};
-use super::partitioner::CandidatePartition;
 use super::queue_id::QueueId;
 use super::sequences::Sequences;
 use super::setup::ProducerSetup;
@@ -83,6 +84,7 @@ pub(super) struct Sender {
     accumulator: Accumulator,
     ready: SortedSet<QueueId>,
     first_to_drain: u32,
+    waits: load::BrokerWaits,
     /// The completed sends, or `None` if the application does not need send results.
     completions: Option<Vec<Completion>>,
     /// The sequence number state, if the producer is idempotent.
@@ -115,6 +117,7 @@ impl Sender {
             accumulator: Accumulator::new(config),
             ready: SortedSet::new(),
             first_to_drain: 0,
+            waits: load::BrokerWaits::new(),
             completions: None,
             sequences: match &transactional_id {
                 Some(_) => Some(Sequences::of_transactions()),
@@ -183,15 +186,6 @@ impl Sender {
         self.metadata.refusal(topic)
     }
 
-    /// Returns the partitions that have a leader, with their queue lengths. Returns all partitions if none has a leader.
-    pub(super) fn candidates(&self, topic: usize, partitions: u32) -> Vec<CandidatePartition> {
-        let candidate =
-            |partition| CandidatePartition { partition, queued: self.accumulator.queued(QueueId::new(topic, partition)) };
-        let all = || (0..partitions).map(PartitionIndex);
-        let led: Vec<_> = all().filter(|partition| self.metadata.leader(topic, *partition).is_some()).map(candidate).collect();
-        if led.is_empty() { all().map(candidate).collect() } else { led }
-    }
-
     pub(super) fn request_metadata(&mut self) {
         self.metadata.request_update();
     }
@@ -238,8 +232,10 @@ impl Sender {
             }
         }
         while let Some(broker) = self.next_broker() {
+            self.note_drained(broker, cx);
             self.drain_to(broker, cx);
         }
+        self.note_blocked(cx);
         cx.resume(turn);
         self.metadata.refresh_if_due(ProducerRequest::Metadata, &mut self.connections, &mut self.timers, cx);
     }

@@ -46,6 +46,11 @@ config! {
         "max.request.size" max_request_size: u32 = "1048576" | "1048576" in 0..=INT,
         /// The strategy that selects a partition for records that do not specify one.
         "partitioner" partitioner: Partitioner = "default" | "default",
+        /// Whether the producer sends fewer records without a key to partitions that have longer queues (KIP-794).
+        "partitioner.adaptive.partitioning.enable" adaptive_partitioning: bool = "true" | "true",
+        /// The time that batches can wait for a broker before adaptive partitioning avoids that broker's partitions entirely. A
+        /// value of 0 disables this timeout.
+        "partitioner.availability.timeout.ms" availability_timeout: Duration = "0" | "0" in 0..=LONG,
         /// The time after which the producer refreshes its metadata.
         "metadata.max.age.ms" metadata_max_age: Duration = "300000" | "30000" in 1..=LONG,
     }
