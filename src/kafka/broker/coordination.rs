@@ -109,7 +109,7 @@ impl Broker {
 /// Returns the ID and partition count of an internal topic, or `None` if the topic has no partitions yet.
 pub(super) fn internal_topic(name: &str, image: &MetadataImage) -> Option<(TopicId, u32)> {
     let topic = image.topic_by_name(name)?;
-    let partitions = u32::try_from(image.partitions_of(topic.id).count()).ok()?;
+    let partitions = u32::try_from(image.partition_count_of(topic.id)).ok()?;
     Some((topic.id, partitions)).filter(|(_, partitions)| *partitions > 0)
 }
 

@@ -80,7 +80,19 @@ impl Broker {
         let mut budget = Budget { left: request.max_bytes, may_exceed: true };
         let mut partitions = Vec::with_capacity(request.partitions.len());
         let (mut bytes, mut is_urgent) = (0, false);
+        // A fetch with a stale broker epoch may have to be rejected (KIP-903), so it is always processed in full.
+        let follower = request.replica.filter(|from| self.core.members.unfenced_epoch(from.broker) <= from.epoch);
+        let fetched_at = counts.then(|| cx.mono());
         for item in &request.partitions {
+            if let Some(idle) = follower.and_then(|from| self.core.partitions.fetch_idle(from, item, fetched_at)) {
+                let found = Found { high_watermark: idle.high_watermark, log_start_offset: idle.log_start, ..Found::default() };
+                partitions.push(fetched(item.partition, found));
+                continue;
+            }
+            if request.rack.is_some() {
+                // The choice of a read replica depends on the followers' fetch times.
+                self.core.partitions.apply_fetch_times(item.partition);
+            }
             // Read before recording the follower's progress, so that the response carries the high watermark from before this
             // fetch, as in `Partition.fetchRecords`.
             let found = self.read_one(item, request, budget, cx);

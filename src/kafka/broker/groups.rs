@@ -115,7 +115,7 @@ impl Broker {
 
     fn update_topic(&mut self, id: TopicId) {
         let Some(topic) = self.core.image.topic(id) else { return };
-        let partitions = u32::try_from(self.core.image.partitions_of(id).count()).unwrap_or(u32::MAX);
+        let partitions = u32::try_from(self.core.image.partition_count_of(id)).unwrap_or(u32::MAX);
         let is_known = self.groups.topics.topic(&topic.name) == Some((id, partitions));
         if !is_known {
             let name = topic.name.clone();

@@ -28,7 +28,7 @@ impl Broker {
     /// Completes follower fetches after records have been appended to a partition. The `grown` argument identifies the event that
     /// reported the append.
     pub(super) fn release_appended(&mut self, partition: TopicPartition, grown: Step, cx: &mut Context<'_>) {
-        let waiting = self.core.partitions.get(partition).map(|replica| replica.waiting.followers.clone()).unwrap_or_default();
+        let waiting = self.purgatory.follower_fetches().to_vec();
         self.release_fetches(&waiting, partition, grown, cx);
     }
 
@@ -53,7 +53,7 @@ impl Broker {
     pub(super) fn release_removed(&mut self, partition: TopicPartition, waiting: &Waiting, removed: Step, cx: &mut Context<'_>) {
         self.release_produces(&waiting.produces, removed, cx);
         self.release_deletes(&waiting.deletes, removed, cx);
-        self.release_fetches(&waiting.fetches(), partition, removed, cx);
+        self.release_fetches(&[self.purgatory.follower_fetches(), &waiting.consumers].concat(), partition, removed, cx);
         self.follow_group_role(partition, cx);
         self.follow_transaction_role(partition, cx);
     }
@@ -62,7 +62,7 @@ impl Broker {
     pub(super) fn release_changed(&mut self, partition: TopicPartition, change: RoleChange, cx: &mut Context<'_>) {
         if let Some(announced) = change.announced {
             let Some(replica) = self.core.partitions.get(partition) else { return };
-            let fetches = replica.waiting.fetches();
+            let fetches = [self.purgatory.follower_fetches(), &replica.waiting.consumers].concat();
             // If this broker remains the leader in the new epoch, Produce and DeleteRecords requests keep waiting, because their
             // changes are still in the log.
             let lost = change.stopped_leading.then(|| (replica.waiting.produces.clone(), replica.waiting.deletes.clone()));

@@ -281,7 +281,7 @@ impl Leader {
         &self.isr
     }
 
-    fn follower_mut(&mut self, broker: BrokerId) -> Option<&mut FollowerProgress> {
+    pub(super) fn follower_mut(&mut self, broker: BrokerId) -> Option<&mut FollowerProgress> {
         self.followers.iter_mut().find(|follower| follower.broker == broker)
     }
 
@@ -326,7 +326,7 @@ impl FollowerProgress {
     /// The follower counts as caught up at the current time if it has reached the leader's log end offset. If the follower has only
     /// reached the leader's log end offset as of the previous fetch, the time of that fetch becomes its last caught-up time. This
     /// rule prevents a steady stream of appends from making a healthy follower appear to lag.
-    fn note_fetch(&mut self, end: Offset, leader_end: Offset, epoch: Option<BrokerEpoch>, now: Instant) {
+    pub(super) fn note_fetch(&mut self, end: Offset, leader_end: Offset, epoch: Option<BrokerEpoch>, now: Instant) {
         if end >= leader_end {
             self.caught_up_at = self.caught_up_at.max(Some(now));
         } else if self.fetched_at.is_some() && end >= self.leader_end_at_fetch {

@@ -105,12 +105,13 @@
 //! * `preferred` selects the follower that a consumer should read from (KIP-392).
 //! * [`isr`] proposes ISR changes and handles the controller's responses.
 //! * [`purgatory`] holds delayed requests, such as Produce and Fetch requests.
-//! * [`partitions`] stores all replicas of one broker.
+//! * [`partitions`] stores all replicas of one broker, and `idle` lets follower fetches skip the replicas that have not changed.
 //!
 //! Tests: golden scripts in `tests/machines/golden/replica`, `tests/machines/golden/replica-cluster`. The simulator's checks verify
 //! the invariants during runs of `scenarios/chaos/storm.toml`.
 
 pub mod follower;
+mod idle;
 pub mod isr;
 mod keeping;
 pub mod leader;

@@ -8,10 +8,11 @@
 //! watermark only when records arrive or its fetch times out (KAFKA-9952). A role change completes all kinds of delayed requests.
 //!
 //! The purgatory stores the requests, and each partition stores lists of their IDs ([`Waiting`]). The requests and the lists are
-//! always updated together.
+//! always updated together. Follower fetches are not in those lists, because a broker has only a few of them and each can cover
+//! thousands of partitions.
 //!
-//! Invariant: a delayed request appears in the `Waiting` lists of every partition that it depends on, and gets exactly one
-//! response.
+//! Invariant: a delayed request gets exactly one response. Unless the request is a follower fetch, it appears in the `Waiting`
+//! lists of every partition that it depends on.
 //!
 //! Source: Kafka's `DelayedProduce`, `DelayedFetch`, `DelayedDeleteRecords`.
 
@@ -34,21 +35,12 @@ pub struct ParkedId(u64);
 /// The delayed requests that are waiting on one partition.
 #[derive(Clone, Debug, Default)]
 pub struct Waiting {
-    /// The follower fetches that are waiting for an append.
-    pub followers: Vec<ParkedId>,
     /// The consumer fetches that are waiting for the high watermark to advance.
     pub consumers: Vec<ParkedId>,
     /// The Produce requests that are waiting for the high watermark to reach an offset.
     pub produces: Vec<ParkedId>,
     /// The DeleteRecords requests that are waiting for the low watermark to reach an offset.
     pub deletes: Vec<ParkedId>,
-}
-
-impl Waiting {
-    /// Returns all delayed fetches, from both followers and consumers.
-    pub fn fetches(&self) -> Vec<ParkedId> {
-        self.followers.iter().chain(&self.consumers).copied().collect()
-    }
 }
 
 /// A Fetch request that is waiting because fewer than `fetch.min.bytes` bytes were available.
@@ -116,6 +108,8 @@ pub struct OpenDelete {
 pub struct Purgatory {
     next: u64,
     fetches: SortedMap<ParkedId, Arc<ParkedFetch>>,
+    /// The follower fetches among `fetches`, in arrival order.
+    followers: Vec<ParkedId>,
     produces: SortedMap<ParkedId, Arc<ParkedProduce>>,
     deletes: SortedMap<ParkedId, Arc<ParkedDelete>>,
     timers: Timers<ParkedId>,
@@ -136,13 +130,15 @@ impl Purgatory {
     /// Delays a Fetch request for at most its `max_wait`.
     pub fn park_fetch(&mut self, fetch: ParkedFetch, partitions: &mut Partitions, cx: &Context<'_>) {
         let id = self.park_until(fetch.request.max_wait, cx);
-        let is_replica = fetch.request.replica.is_some();
-        for item in &fetch.request.partitions {
-            if let Some(replica) = partitions.get_mut(item.partition) {
-                // List follower and consumer fetches separately, because only consumer fetches complete when the high watermark
-                // advances (KAFKA-9952).
-                let list = if is_replica { &mut replica.waiting.followers } else { &mut replica.waiting.consumers };
-                list.push(id);
+        // List follower and consumer fetches separately, because only consumer fetches complete when the high watermark advances
+        // (KAFKA-9952).
+        if fetch.request.replica.is_some() {
+            self.followers.push(id);
+        } else {
+            for item in &fetch.request.partitions {
+                if let Some(replica) = partitions.get_mut(item.partition) {
+                    replica.waiting.consumers.push(id);
+                }
             }
         }
         self.fetches.insert(id, Arc::new(fetch));
@@ -190,6 +186,12 @@ impl Purgatory {
         self.fetches.get(&id)
     }
 
+    /// Returns all delayed follower fetches, whichever partitions they cover.
+    #[must_use]
+    pub fn follower_fetches(&self) -> &[ParkedId] {
+        &self.followers
+    }
+
     pub fn produce_mut(&mut self, id: ParkedId) -> Option<&mut ParkedProduce> {
         self.produces.get_mut(&id).map(Arc::make_mut)
     }
@@ -198,11 +200,13 @@ impl Purgatory {
     pub fn take_fetch(&mut self, id: ParkedId, partitions: &mut Partitions) -> Option<ParkedFetch> {
         let fetch = Arc::unwrap_or_clone(self.fetches.remove(&id)?);
         self.timers.cancel(id);
-        let is_replica = fetch.request.replica.is_some();
-        for item in &fetch.request.partitions {
-            if let Some(replica) = partitions.get_mut(item.partition) {
-                let list = if is_replica { &mut replica.waiting.followers } else { &mut replica.waiting.consumers };
-                unpark(list, id);
+        if fetch.request.replica.is_some() {
+            unpark(&mut self.followers, id);
+        } else {
+            for item in &fetch.request.partitions {
+                if let Some(replica) = partitions.get_mut(item.partition) {
+                    unpark(&mut replica.waiting.consumers, id);
+                }
             }
         }
         Some(fetch)

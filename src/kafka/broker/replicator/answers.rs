@@ -67,6 +67,10 @@ impl Broker {
         }
         for (item, part) in requested.iter().zip(&answer.partitions) {
             assert!(item.partition == part.partition, "a response must list partitions in request order");
+            if item.is_healthy && self.core.partitions.offsets(item.partition).is_some_and(|offsets| offsets.is_unchanged_by(part))
+            {
+                continue;
+            }
             self.with_answer(from, item, cx, |replica, cx| apply_fetched(replica, part, cx));
             let held_until = self.throttled_until(part, cx);
             if let Some((fetcher, until)) = self.replicator.of(from).zip(held_until) {

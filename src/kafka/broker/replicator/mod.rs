@@ -97,6 +97,8 @@ struct PartitionRequest {
     from: Offset,
     /// The epoch whose end offset is requested, if any.
     about: Option<LeaderEpoch>,
+    /// Whether the fetcher has no error or backoff to clear for this partition when the request succeeds.
+    is_healthy: bool,
 }
 
 /// The next action for a partition after a response.

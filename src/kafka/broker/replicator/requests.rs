@@ -83,7 +83,7 @@ impl Broker {
         // List the partitions that have waited longest first, because the response may fill up before it reaches the last
         // partitions. `AbstractFetcherThread` likewise moves served partitions to the end.
         ready.sort_by_key(|known| known.served_at);
-        let requested = ready.into_iter().filter_map(|known| request_of(known, &self.core.partitions)).collect::<Vec<_>>();
+        let requested = ready.into_iter().filter_map(|known| request_of(known, &mut self.core.partitions)).collect::<Vec<_>>();
         let request = self.replication_request(kind, &requested);
         self.replicator.correlation += 1;
         let correlation = CorrelationId(self.replicator.correlation);
@@ -94,7 +94,7 @@ impl Broker {
         cx.request(ProcessId::Broker(fetcher.leader), Purpose::Fetcher, correlation, request);
     }
 
-    fn replication_request(&self, kind: RequestKind, requested: &[PartitionRequest]) -> Request {
+    fn replication_request(&mut self, kind: RequestKind, requested: &[PartitionRequest]) -> Request {
         match kind {
             RequestKind::Batches => self.fetch_request(requested).into(),
             RequestKind::EndOfEpoch => {
@@ -109,7 +109,9 @@ impl Broker {
         }
     }
 
-    fn fetch_request(&self, requested: &[PartitionRequest]) -> FetchRequest {
+    fn fetch_request(&mut self, requested: &[PartitionRequest]) -> FetchRequest {
+        let mut partitions = Vec::with_capacity(requested.len());
+        partitions.extend(requested.iter().filter_map(|item| self.fetch_partition(item)));
         let config = &self.core.setup.config;
         FetchRequest {
             // The broker epoch lets the leader detect fetches from a previous incarnation of this broker. Such stale fetches must
@@ -120,34 +122,34 @@ impl Broker {
             max_wait: config.replica_fetch_wait_max,
             min_bytes: config.replica_fetch_min_bytes,
             max_bytes: config.replica_fetch_response_max_bytes,
-            partitions: requested.iter().filter_map(|item| self.fetch_partition(item)).collect(),
+            partitions,
         }
     }
 
-    fn fetch_partition(&self, requested: &PartitionRequest) -> Option<FetchPartition> {
-        let replica = self.core.partitions.get(requested.partition)?;
-        let (fetch_offset, last_fetched_epoch) = replica.fetch_position();
+    fn fetch_partition(&mut self, requested: &PartitionRequest) -> Option<FetchPartition> {
+        let offsets = self.core.partitions.offsets(requested.partition)?;
         Some(FetchPartition {
             partition: requested.partition,
             // A leader in a different epoch rejects the fetch instead of counting it as an acknowledgment (KIP-320).
             current_leader_epoch: Some(requested.epoch),
-            fetch_offset,
-            last_fetched_epoch,
+            fetch_offset: offsets.end,
+            last_fetched_epoch: offsets.last_epoch,
             // The leader completes a DeleteRecords request once all replicas have reported the new log start offset (KIP-107).
-            log_start_offset: replica.log().start_offset(),
+            log_start_offset: offsets.log_start,
             partition_max_bytes: self.core.setup.config.replica_fetch_max_bytes,
         })
     }
 }
 
 /// Builds the request for one partition. Returns `None` if the replica is gone or has nothing to request.
-fn request_of(known: &FollowedPartition, partitions: &Partitions) -> Option<PartitionRequest> {
-    let replica = partitions.get(known.partition)?;
+fn request_of(known: &FollowedPartition, partitions: &mut Partitions) -> Option<PartitionRequest> {
+    let from = partitions.offsets(known.partition)?.end;
     let about = match known.kind {
-        RequestKind::EndOfEpoch => Some(replica.epoch_to_ask_about()?),
+        RequestKind::EndOfEpoch => Some(partitions.get(known.partition)?.epoch_to_ask_about()?),
         RequestKind::LeaderEnd | RequestKind::LeaderStart | RequestKind::Batches => None,
     };
-    Some(PartitionRequest { partition: known.partition, epoch: known.epoch, from: replica.log().end_offset(), about })
+    let is_healthy = known.backs_off_until.is_none() && !known.was_refused;
+    Some(PartitionRequest { partition: known.partition, epoch: known.epoch, from, about, is_healthy })
 }
 
 fn list_offsets(requested: &[PartitionRequest], spec: OffsetSpec) -> ListOffsetsRequest {

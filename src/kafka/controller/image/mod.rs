@@ -203,6 +203,12 @@ impl MetadataImage {
         (0..).map(PartitionIndex).zip(all)
     }
 
+    /// Returns the number of partitions of a topic, or 0 if the topic does not exist.
+    #[must_use]
+    pub fn partition_count_of(&self, topic: TopicId) -> usize {
+        self.partitions.get(&topic).map_or(0, |partitions| partitions.len())
+    }
+
     /// Returns the partitions whose ISR or ELR includes `broker`.
     pub fn partitions_with_member(&self, broker: BrokerId) -> impl Iterator<Item = TopicPartition> {
         self.index.members(broker)
