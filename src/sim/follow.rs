@@ -24,6 +24,7 @@ impl World {
             | Fact::Transaction(_)
             | Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. })
             | Fact::Log(LogFact::TransactionEnded { .. }) => {}
+            Fact::Log(LogFact::LogCreated { partition }) => return self.startup.initial_logs.note_log(*partition, event.process),
             // No fault trigger depends on these events.
             Fact::Network(_) | Fact::Log(_) | Fact::Replica(_) | Fact::Fault(_) | Fact::World(_) => return,
         }
@@ -35,10 +36,12 @@ impl World {
             ControllerFact::TopicCreated { topic } => {
                 Arc::make_mut(&mut self.roles).create_topic(topic);
                 self.startup.note_topic(&topic.name);
+                self.startup.initial_logs.note_topic(topic);
             }
             ControllerFact::TopicDeleted { topic } => Arc::make_mut(&mut self.roles).delete_topic(*topic),
             ControllerFact::PartitionChanged { partition, now } => {
                 Arc::make_mut(&mut self.roles).change_partition(*partition, now);
+                self.startup.initial_logs.note_partition(*partition, now);
             }
             ControllerFact::BrokerFenced { broker, .. } => Arc::make_mut(&mut self.roles).set_fenced(*broker, true),
             ControllerFact::BrokerRegistered { broker, incarnation, .. } => {

@@ -7,17 +7,29 @@
 //! Producers and consumers therefore wait for the topics before they start. Without that setting, a client starts on schedule and
 //! repeats its Metadata request until the topic exists.
 //!
+//! A broker needs about a millisecond of disk time to create a log. The topics of a scenario represent a cluster that already
+//! exists, so a run with thousands of partitions should not begin with seconds of downtime. In such a run, most of the initial logs
+//! are therefore created without disk latency. Topics that are created later take the usual time.
+//!
 //! Invariant: both waits have a deadline, because a fault can keep a broker fenced or prevent a topic from being created.
+
+use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::process::ProcessIndex;
 use super::script::Script;
 use super::world::World;
-use crate::ids::{BrokerId, BrokerSet, ProcessId};
+use crate::event::{PartitionFacts, TopicFacts};
+use crate::ids::{BrokerId, BrokerSet, PartitionEpoch, ProcessId, TopicId, TopicPartition};
 use crate::scenario::Scenario;
 use crate::time::{Duration, Instant};
 
 /// The interval at which a waiting process checks whether it can proceed.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// If a scenario's topics have more partitions than this in total, most of their logs are created without disk latency.
+const MANY_PARTITIONS: usize = 200;
+/// The number of initial logs for which each broker still needs the usual disk time. Without any delay, a follower would often
+/// fetch before the leader has received the topic's metadata, and would then wait for `replica.fetch.backoff.ms`.
+const TIMED_LOGS: usize = 64;
 
 /// The brokers and topics that the start of a run waits for.
 #[derive(Clone, Debug)]
@@ -30,6 +42,56 @@ pub(super) struct Startup {
     /// The topics that must be created before the clients start.
     missing_topics: Vec<String>,
     topics_deadline: Instant,
+    pub(super) initial_logs: InitialLogs,
+}
+
+/// The logs of the scenario's topics. These logs are tracked only if the scenario has many partitions.
+#[derive(Clone, Debug, Default)]
+pub(super) struct InitialLogs {
+    /// The scenario's topics that the controller has not created yet.
+    names: SortedSet<String>,
+    /// The initial partition count of each of the scenario's topics that the controller has created.
+    topics: SortedMap<TopicId, u32>,
+    /// The replicas whose logs do not exist yet.
+    missing: SortedSet<(TopicPartition, ProcessId)>,
+    /// The number of logs that each broker has created.
+    created: SortedMap<ProcessId, usize>,
+    /// Whether the current turn has created a log that takes no disk time.
+    is_untimed: bool,
+}
+
+impl InitialLogs {
+    fn new(scenario: &Scenario) -> Self {
+        let counts = scenario.topics.iter().map(|topic| topic.assignment.len().max(topic.partitions as usize));
+        let has_many = counts.sum::<usize>() > MANY_PARTITIONS;
+        Self { names: scenario.topics.iter().filter(|_| has_many).map(|topic| topic.name.clone()).collect(), ..Self::default() }
+    }
+
+    pub(super) fn note_topic(&mut self, topic: &TopicFacts) {
+        if self.names.remove(&topic.name) {
+            self.topics.insert(topic.id, topic.partitions);
+        }
+    }
+
+    pub(super) fn note_partition(&mut self, partition: TopicPartition, now: &PartitionFacts) {
+        let is_initial = self.topics.get(&partition.topic).is_some_and(|count| partition.partition.0 < *count);
+        if is_initial && now.partition_epoch == PartitionEpoch::default() {
+            self.missing.extend(now.replicas.iter().map(|broker| (partition, ProcessId::Broker(*broker))));
+        }
+    }
+
+    pub(super) fn note_log(&mut self, partition: TopicPartition, broker: ProcessId) {
+        if self.missing.remove(&(partition, broker)) {
+            let created = self.created.entry(broker).or_default();
+            *created += 1;
+            self.is_untimed = *created > TIMED_LOGS;
+        }
+    }
+
+    /// Returns whether a log that takes no disk time has been created since the previous call.
+    pub(super) fn take_untimed(&mut self) -> bool {
+        std::mem::take(&mut self.is_untimed)
+    }
 }
 
 impl Startup {
@@ -49,6 +111,7 @@ impl Startup {
             waits_despite_faults: false,
             missing_topics: scenario.topics.iter().filter(|_| creates_topics).map(|topic| topic.name.clone()).collect(),
             topics_deadline: brokers_deadline.plus(scenario.admin.api_timeout),
+            initial_logs: InitialLogs::new(scenario),
         }
     }
 
@@ -71,6 +134,7 @@ impl World {
     /// waits for its brokers, and no client waits for the topics.
     pub(crate) fn start_as_in_format_1(&mut self, scenario: &Scenario) {
         self.startup.abandon_topics();
+        self.startup.initial_logs = InitialLogs::default();
         self.startup.waits_despite_faults = true;
         if !has_regional_topics(scenario) {
             self.startup.brokers = BrokerSet::EMPTY;

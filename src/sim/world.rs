@@ -426,6 +426,9 @@ impl World {
             return (Duration::ZERO, false);
         }
         let calls = Arc::make_mut(&mut slot.disk).take_calls();
+        if self.startup.initial_logs.take_untimed() {
+            return (calls.stalled, calls.stalled > Duration::ZERO);
+        }
         let law = self.setup.disk;
         let mut latency = calls.stalled.0;
         let kinds = [(calls.writes, law.write), (calls.reads, law.read), (calls.syncs, law.sync)];

@@ -23,6 +23,7 @@ mod house;
 mod join_storm;
 mod known_faults;
 mod life;
+mod many_partitions;
 mod marks;
 mod metrics;
 mod museum;

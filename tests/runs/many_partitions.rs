@@ -1,0 +1,58 @@
+//! Tests clusters with many partitions, most of which are idle at any time.
+
+use tribunal::event::{ClientFact, Fact, LogFact, ReplicaFact};
+use tribunal::scenario::Scenario;
+use tribunal::time::{Duration, Instant};
+use tribunal::trial::{Outcome, Trial};
+
+fn run(duration: &str, body: &str) -> Outcome {
+    let text = format!("name = \"many\"\nedition = 2\nduration = \"{duration}\"\ncluster = {{ brokers = 3 }}\n{body}");
+    let scenario = Scenario::read(&text, "many.toml").unwrap_or_else(|error| panic!("{error}"));
+    Trial::of(&scenario).run(1)
+}
+
+fn times(outcome: &Outcome, is_meant: impl Fn(&Fact) -> bool) -> Vec<Instant> {
+    outcome.events().iter().filter(|event| is_meant(&event.fact)).map(|event| event.at).collect()
+}
+
+#[test]
+fn the_partitions_of_a_large_scenario_have_leaders_from_the_start() {
+    let outcome = run(
+        "2s",
+        r#"profile = "kafka"
+        topics = [{ name = "t", partitions = 3000, replication-factor = 3 }]
+        producers = [{ id = "p1", topic = "t", load = { until = "1s", rate = 100 } }]"#,
+    );
+    let leaders = times(&outcome, |fact| matches!(fact, Fact::Replica(ReplicaFact::BecameLeader { .. })));
+    assert_eq!(leaders.len(), 3_000);
+    assert!(leaders.iter().all(|at| *at < Instant(500_000)), "{:?}", leaders.last());
+    let sent = times(&outcome, |fact| matches!(fact, Fact::Client(ClientFact::SendInvoked { .. }))).len();
+    assert!(sent > 40 && outcome.counts.acked == sent as u64, "{:?}", outcome.counts);
+}
+
+#[test]
+fn a_topic_that_is_created_during_the_run_takes_disk_time() {
+    let outcome = run(
+        "2s",
+        r#"topics = [{ name = "t", partitions = 300, replication-factor = 3 }]
+        admin = [{ at = "1s", do = "create-topic later partitions=300 replication-factor=3" }]"#,
+    );
+    let mut created = times(&outcome, |fact| matches!(fact, Fact::Log(LogFact::LogCreated { .. })));
+    created.retain(|at| *at > Instant(1_000_000));
+    let took = created.first().zip(created.last()).map(|(first, last)| last.since(*first));
+    assert!(created.len() == 900 && took > Some(Duration::from_millis(100)), "{} logs in {took:?}", created.len());
+}
+
+/// The leader learns the times of idle fetches only when the partition changes (see `replica::idle`). Without those times, the
+/// follower would appear to have lagged since the start of the run, and would leave the ISR right after the append.
+#[test]
+fn a_follower_of_an_idle_partition_has_the_full_lag_time_after_an_append() {
+    let outcome = run(
+        "15s",
+        r#"topics = [{ name = "t", assignment = [[1, 2]] }]
+        producers = [{ id = "p1", topic = "t", config = { acks = 1 }, send = [{ at = "10.1s", value = "a" }] }]
+        faults = [{ at = "10s", cut = ["b1", "b2"], heal = "never" }]"#,
+    );
+    let proposed = times(&outcome, |fact| matches!(fact, Fact::Replica(ReplicaFact::IsrProposed { .. })));
+    assert!(proposed.first().is_some_and(|at| *at > Instant(12_900_000)), "{proposed:?}");
+}
