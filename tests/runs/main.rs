@@ -3,9 +3,11 @@
 //! All of these tests share one binary, because cargo links each test binary separately and runs the binaries sequentially.
 
 mod account;
+mod adaptive_partitioning;
 mod answer_faults;
 mod as_kafka;
 mod broken_rules;
+mod connections;
 mod determinism;
 mod doom;
 mod encodings;
@@ -21,6 +23,7 @@ mod house;
 mod join_storm;
 mod known_faults;
 mod life;
+mod many_partitions;
 mod marks;
 mod metrics;
 mod museum;
