@@ -7,7 +7,7 @@ use rdkafka::consumer::{CommitMode, Consumer};
 use rdkafka::error::KafkaResult;
 use rdkafka::producer::FutureProducer;
 
-use crate::{orders, write};
+use crate::{next, orders, write};
 
 /// Creates a parcel for each order.
 ///
@@ -18,7 +18,7 @@ pub async fn pack(servers: String) -> KafkaResult<()> {
     let orders = orders(&servers, "packers")?;
     let producer: FutureProducer = ClientConfig::new().set("bootstrap.servers", &servers).create()?;
     loop {
-        let order = orders.recv().await?;
+        let order = next(&orders).await?;
         orders.commit_message(&order, CommitMode::Sync)?;
         write(&producer, "parcels", &order).await?;
     }

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{CommitMode, Consumer, StreamConsumer};
-use rdkafka::error::KafkaResult;
+use rdkafka::error::{KafkaError, KafkaResult};
 use rdkafka::message::BorrowedMessage;
 use rdkafka::producer::{FutureProducer, FutureRecord, Producer};
 use rdkafka::{Message, Offset, TopicPartitionList};
 
 pub mod exercise;
+pub mod points;
 pub mod stock;
 
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -28,6 +29,18 @@ fn orders(servers: &str, group: &str) -> KafkaResult<StreamConsumer> {
     Ok(consumer)
 }
 
+// ANCHOR: next
+/// Waits for the next order. The consumer recovers from nonfatal errors by itself, so they are only logged.
+async fn next(orders: &StreamConsumer) -> KafkaResult<BorrowedMessage<'_>> {
+    loop {
+        match orders.recv().await {
+            Err(KafkaError::MessageConsumption(code)) => tracing::warn!("nonfatal error: {code}"),
+            order_or_fatal_error => return order_or_fatal_error,
+        }
+    }
+}
+// ANCHOR_END: next
+
 /// Writes the result of processing an order to `topic`, with the same record key as the order.
 async fn write(producer: &FutureProducer, topic: &str, order: &BorrowedMessage<'_>) -> KafkaResult<()> {
     let record = FutureRecord::to(topic).key(order.key().unwrap_or_default()).payload("one book");
@@ -44,7 +57,7 @@ pub async fn careless(servers: String) -> KafkaResult<()> {
     let orders = orders(&servers, "billing")?;
     let producer: FutureProducer = ClientConfig::new().set("bootstrap.servers", &servers).create()?;
     loop {
-        let order = orders.recv().await?;
+        let order = next(&orders).await?;
         write(&producer, "invoices", &order).await?;
         orders.commit_message(&order, CommitMode::Sync)?;
     }
@@ -63,13 +76,13 @@ pub async fn careful(servers: String) -> KafkaResult<()> {
     producer.init_transactions(PATIENCE)?;
     // ANCHOR: careful
     loop {
-        let order = orders.recv().await?;
+        let order = next(&orders).await?;
         producer.begin_transaction()?;
         write(&producer, "invoices", &order).await?;
-        let mut next = TopicPartitionList::new();
-        next.add_partition_offset(order.topic(), order.partition(), Offset::Offset(order.offset() + 1))?;
+        let mut offsets = TopicPartitionList::new();
+        offsets.add_partition_offset(order.topic(), order.partition(), Offset::Offset(order.offset() + 1))?;
         let group = orders.group_metadata().expect("the consumer has a group.id");
-        producer.send_offsets_to_transaction(&next, &group, PATIENCE)?;
+        producer.send_offsets_to_transaction(&offsets, &group, PATIENCE)?;
         producer.commit_transaction(PATIENCE)?;
     }
     // ANCHOR_END: careful

@@ -9,7 +9,7 @@ use std::time::Duration;
 use rdkafka::Message;
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{Consumer, StreamConsumer};
-use rdkafka::error::KafkaResult;
+use rdkafka::error::{KafkaError, KafkaResult};
 use rdkafka::message::OwnedMessage;
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use tokio::time::timeout;
@@ -31,10 +31,14 @@ pub async fn reserve(servers: String) -> KafkaResult<()> {
 
 /// Waits for one order, then collects more until none arrives for half a second.
 async fn next_orders(orders: &StreamConsumer) -> KafkaResult<Vec<OwnedMessage>> {
-    let mut batch = vec![orders.recv().await?.detach()];
+    let mut batch = Vec::new();
     while batch.len() < 10 {
-        let Ok(order) = timeout(Duration::from_millis(500), orders.recv()).await else { break };
-        batch.push(order?.detach());
+        match timeout(Duration::from_millis(500), orders.recv()).await {
+            Err(_) if !batch.is_empty() => break,
+            // The consumer recovers from nonfatal errors, such as the loss of a broker, by itself.
+            Err(_) | Ok(Err(KafkaError::MessageConsumption(_))) => {}
+            Ok(order) => batch.push(order?.detach()),
+        }
     }
     Ok(batch)
 }

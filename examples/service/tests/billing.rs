@@ -2,7 +2,9 @@
 
 use std::ops::Range;
 
+use rdkafka::consumer::{Consumer, StreamConsumer};
 use rdkafka::error::KafkaResult;
+use rdkafka::{ClientConfig, Offset};
 use tribunal::{Batch, Scenario, service};
 
 // ANCHOR: test
@@ -29,4 +31,33 @@ fn some_seed_bills_twice() {
 #[ignore = "fails on purpose; the chapter starts with this failure"]
 fn each_order_is_billed_once() {
     assert_eq!(bill(shop_service::careless, 0..100).failures, []);
+}
+
+/// Runs a billing service while the leader of `orders` crashes.
+fn with_leader_crash<F: Future<Output = KafkaResult<()>> + 'static>(billing: fn(String) -> F) -> Batch {
+    let scenario = Scenario::load("outage.toml".as_ref()).expect("the scenario is valid");
+    let scenario = scenario.with_fault("at = '14s', crash = 'leader(orders-0)', restart-after = '3s'").expect("the fault is valid");
+    service("billing", move |env| billing(env.bootstrap_servers().to_owned()))
+        .each("orders", "invoices")
+        .settling(tribunal::Duration::from_secs(30))
+        .run_seeds(&scenario, 0..10)
+}
+
+#[test]
+fn the_transactional_service_survives_a_broker_crash() {
+    assert_eq!(with_leader_crash(shop_service::careful).failures, []);
+}
+
+#[test]
+fn a_service_that_returns_every_error_of_recv_ends_when_a_broker_crashes() {
+    let batch = with_leader_crash(|servers| async move {
+        let orders: StreamConsumer = ClientConfig::new().set("bootstrap.servers", servers).set("group.id", "billing").create()?;
+        orders.assign(&[("orders".to_owned(), 0, Offset::Beginning)].into_iter().collect())?;
+        loop {
+            orders.recv().await?;
+        }
+    });
+    let ended: Vec<_> = batch.failures.iter().filter(|failure| failure.detail.contains("BrokerTransportFailure")).collect();
+    println!("{:?}", ended.first());
+    assert_eq!(ended.len(), 10);
 }

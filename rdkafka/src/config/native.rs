@@ -160,6 +160,7 @@ impl NativeClientConfig {
             // In librdkafka a send never blocks, so a record waits for topic metadata for up to the delivery timeout.
             ("max.block.ms", timeout),
             ("partitioner", self.text("partitioner")),
+            ("partitioner.adaptive.partitioning.enable", "false"),
         ];
         rows.into_iter().chain(self.common_rows()).try_for_each(|(key, value)| config.set(key, value)).map_err(rejected)?;
         config.linger = self.duration("linger.ms").min(Duration(config.delivery_timeout.0.saturating_sub(100)));

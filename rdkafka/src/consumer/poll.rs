@@ -169,7 +169,7 @@ impl<C: ConsumerContext> BaseConsumer<C> {
         self.client.context().rebalance(self, what, &mut list);
         #[cfg(feature = "api-0-36")]
         self.client.context().rebalance(self.client.native_client(), what, &mut list);
-        locked(&self.state.inbox).is_lost &= change != PartitionChange::Lost;
+        locked(&self.state.inbox).is_lost = false;
         if change == PartitionChange::Revoking {
             self.state.link.kafka.tell(ClientCall::ListenerReturned);
         }

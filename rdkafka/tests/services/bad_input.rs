@@ -92,22 +92,27 @@ fn a_topic_that_is_not_there_is_told_to_the_service_and_in_a_claim() {
 }
 
 #[test]
+#[allow(clippy::disallowed_methods, reason = "the test shows that threads are not supported")]
 fn a_client_in_another_thread_is_refused() {
     let creates_it_there = async |_: Env| {
         write("orders").await?;
         let create = || ClientConfig::new().create().map(drop::<FutureProducer>);
-        tokio::task::spawn_blocking(create).await.expect("it does not panic")
+        std::thread::spawn(create).join().expect("the thread does not panic")
     };
     let batch = service("shop", creates_it_there).run_seeds(&calm(), 0..1);
     assert!(only(&batch.failures).contains("this code is not running in a simulated service"), "{:?}", batch.failures);
 
+    // The run fails although the service ignores the thread's panic.
     let takes_it_there = async |_: Env| {
-        let producer: FutureProducer = ClientConfig::new().create().expect("it is right");
+        write("orders").await?;
+        let producer: FutureProducer = ClientConfig::new().create()?;
         let send = move || drop(producer.send_result(FutureRecord::<str, str>::to("orders")));
-        tokio::task::spawn_blocking(send).await.map_err(|error| error.to_string())
+        drop(std::thread::spawn(send).join());
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        Ok::<(), rdkafka::error::KafkaError>(())
     };
     let batch = service("shop", takes_it_there).run_seeds(&calm(), 0..1);
-    assert!(only(&batch.failures).contains("not in `thread::spawn` or `spawn_blocking`"), "{:?}", batch.failures);
+    assert!(only(&batch.failures).contains("in `thread::spawn`"), "{:?}", batch.failures);
 }
 
 #[test]

@@ -107,6 +107,7 @@ fn a_blocking_consumer_reads_seeks_and_commits() {
         config.set("group.id", "packers").set("auto.offset.reset", "earliest").set("enable.auto.commit", "false");
         let consumer: BaseConsumer<Heard> = config.create_with_context(Heard::default())?;
         consumer.subscribe(&["orders"])?;
+        assert!(consumer.poll(PATIENCE).is_none(), "the first poll returns after the rebalance callback");
         let next = || consumer.poll(PATIENCE).unwrap_or(Err(KafkaError::Canceled)).map(|order| order.offset());
         let read: Vec<i64> = (0..4).map(|_| next()).collect::<KafkaResult<_>>()?;
         assert_eq!(read, [0, 1, 2, 3]);

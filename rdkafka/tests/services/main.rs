@@ -4,11 +4,16 @@ extern crate tribunal_rdkafka as rdkafka;
 
 mod bad_input;
 mod calls;
+mod dependencies;
 mod failure_kinds;
 mod former_names;
 mod mistakes;
 mod repeats;
+mod settings;
+mod shutdown;
+mod support;
 mod testing;
+mod threads;
 #[path = "../../../tests/support/verdict_rules.rs"]
 #[allow(dead_code, reason = "the other front ends are tested with the `tribunal` binary")]
 mod verdict_rules;

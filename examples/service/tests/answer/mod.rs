@@ -3,7 +3,7 @@
 use rdkafka::Message;
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{CommitMode, Consumer, StreamConsumer};
-use rdkafka::error::KafkaResult;
+use rdkafka::error::{KafkaError, KafkaResult};
 use rdkafka::producer::{FutureProducer, FutureRecord};
 
 pub async fn pack(servers: String) -> KafkaResult<()> {
@@ -14,7 +14,10 @@ pub async fn pack(servers: String) -> KafkaResult<()> {
     let orders: StreamConsumer = config.set("session.timeout.ms", "6000").create()?;
     orders.subscribe(&["orders"])?;
     loop {
-        let order = orders.recv().await?;
+        let order = match orders.recv().await {
+            Err(KafkaError::MessageConsumption(_)) => continue,
+            order_or_fatal_error => order_or_fatal_error?,
+        };
         let parcel = FutureRecord::to("parcels").key(order.key().unwrap_or_default()).payload("one book");
         producer.send(parcel, std::time::Duration::from_secs(30)).await.map_err(|(error, _)| error)?;
         // Write the parcel record before committing the offset. A crash between the two steps causes the order to be packed twice,

@@ -75,8 +75,9 @@ impl KafkaConsumer {
     pub(in crate::client) fn notify(&mut self, notice: impl FnOnce() -> ConsumerNotice) {
         if let Some(notices) = &mut self.notices {
             let notice = notice();
-            notices.is_overdue |= notice == ConsumerNotice::PollOverdue;
-            notices.has_unreported_loss |= matches!(notice, ConsumerNotice::Partitions(PartitionChange::Lost, _));
+            let is_overdue = notice == ConsumerNotice::PollOverdue;
+            notices.is_overdue |= is_overdue;
+            notices.has_unreported_loss |= is_overdue || matches!(notice, ConsumerNotice::Partitions(PartitionChange::Lost, _));
             notices.waiting.push_back(notice);
         }
     }

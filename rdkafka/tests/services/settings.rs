@@ -1,0 +1,36 @@
+//! Tests the behavior that a client's settings select and that only the simulation can observe.
+
+use rdkafka::ClientConfig;
+use rdkafka::producer::{FutureProducer, FutureRecord, Producer};
+use tribunal::service;
+use tribunal::service::Env;
+
+use crate::support::{ms, scenario, write_order};
+
+#[test]
+fn a_setting_that_is_not_simulated_is_a_warning_without_its_value() {
+    let program = async |_: Env| {
+        write_order().await;
+        let mut config = ClientConfig::new();
+        // The first setting is simulated, and the second has its default value.
+        config.set("linger.ms", "20").set("socket.max.fails", "1").set("sasl.password", "hunter2");
+        config.create().map(drop::<FutureProducer>)
+    };
+    let run = service("a", program).run(&scenario(&[], &[]), 0);
+    assert_eq!(run.failures, []);
+    assert_eq!(run.outcome.verdict.warnings, ["`a` sets `sasl.password`, which is not simulated and has no effect in this run"]);
+}
+
+/// A producer that uses transaction version 2 never sends `AddPartitionsToTxn`, in which case the fault would not fire.
+#[test]
+fn a_transactional_producer_adds_its_partitions_itself() {
+    let program = async |_: Env| {
+        let producer: FutureProducer = ClientConfig::new().set("transactional.id", "t").create()?;
+        producer.init_transactions(ms(10_000))?;
+        producer.begin_transaction()?;
+        producer.send(FutureRecord::to("orders").key("k").payload("one book"), ms(0)).await.map_err(|(error, _)| error)?;
+        producer.commit_transaction(ms(10_000))
+    };
+    let fault = "at = '1ms', response = 'AddPartitionsToTxn=CONCURRENT_TRANSACTIONS'";
+    assert_eq!(service("a", program).count("orders", 1).run(&scenario(&[], &[fault]), 0).failures, []);
+}
