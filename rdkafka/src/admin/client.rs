@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tribunal::config::{Owner, known};
 use tribunal::context::{ClientCall, ClientReply, Command, GroupOrder};
 use tribunal::controller::Preview;
 use tribunal::protocol::{
@@ -277,8 +278,7 @@ impl<C: ClientContext> AdminClient<C> {
             operation.check_deadline()?;
             let mut all = Vec::new();
             for (specifier, described) in orders {
-                let is_broker = matches!(specifier, OwnedResourceSpecifier::Broker(_));
-                let entries = described.await?.map(|keys| keys.into_iter().map(|key| entry(key, is_broker)).collect());
+                let entries = described.await?.map(|keys| entries(keys, &specifier));
                 all.push(entries.map(|entries| ConfigResource { specifier, entries }));
             }
             Ok(all)
@@ -318,6 +318,25 @@ fn results(names: Vec<String>, errors: &[(String, Option<tribunal::error::ErrorC
     names.into_iter().map(result).collect()
 }
 
+/// Converts a broker's description of a resource, and adds the defaults of the keys that have no effect in the simulation.
+fn entries(mut keys: Vec<DescribedConfig>, specifier: &OwnedResourceSpecifier) -> Vec<ConfigEntry> {
+    let owner = match specifier {
+        OwnedResourceSpecifier::Broker(_) => Some(Owner::Broker),
+        OwnedResourceSpecifier::Topic(_) => Some(Owner::Topic),
+        OwnedResourceSpecifier::Group(_) => None,
+    };
+    let mut others: Vec<_> = owner.into_iter().flat_map(known::rows).filter(|row| row.is_defined() && !row.is_internal).collect();
+    others.retain(|row| keys.iter().all(|key| key.key != row.name));
+    let without_value: Vec<_> = others.iter().filter(|row| row.default == "null").map(|row| row.name).collect();
+    let default =
+        |row: &known::Row| DescribedConfig { key: row.name.to_owned(), value: row.default.to_owned(), source: Source::Default };
+    keys.extend(others.iter().map(default));
+    let entries = keys.into_iter().map(|key| entry(key, owner == Some(Owner::Broker)));
+    entries
+        .map(|entry| ConfigEntry { value: entry.value.filter(|_| !without_value.contains(&entry.name.as_str())), ..entry })
+        .collect()
+}
+
 fn entry(key: DescribedConfig, is_broker: bool) -> ConfigEntry {
     let source = match key.source {
         Source::Topic | Source::Group => ConfigSource::DynamicTopic,
@@ -326,7 +345,7 @@ fn entry(key: DescribedConfig, is_broker: bool) -> ConfigEntry {
         Source::Static => ConfigSource::StaticBroker,
         Source::Default => ConfigSource::Default,
     };
-    let is_sensitive = is_broker && tribunal::config::known::is_sensitive(&key.key);
+    let is_sensitive = is_broker && known::is_sensitive(&key.key);
     ConfigEntry {
         name: key.key,
         value: Some(key.value).filter(|_| !is_sensitive),

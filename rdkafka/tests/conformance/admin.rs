@@ -56,8 +56,8 @@ case! { alter_configs_resets_the_keys_that_it_omits(kafka) {
     kafka.show(admin.alter_configs(&[AlterConfig::new(small).set("retention.ms", "5000000")], &options).await);
     sleep(ms(300)).await;
     let described = admin.describe_configs(&[small], &options).await.unwrap().remove(0).unwrap();
-    kafka.show(["retention.ms", "max.message.bytes"].map(|key| described.get(key).unwrap().value.clone().unwrap()));
-} => ["Ok([Ok(Topic(small))])", "[5000000, 1048588]"] }
+    kafka.show(["retention.ms", "max.message.bytes", "preallocate"].map(|key| described.get(key).unwrap().value.clone().unwrap()));
+} => ["Ok([Ok(Topic(small))])", "[5000000, 1048588, false]"] }
 
 case! { records_are_deleted_by_partition(kafka) {
     kafka.fill("orders", 0, 3).await;

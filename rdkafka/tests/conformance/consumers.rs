@@ -128,6 +128,17 @@ case! { stored_offsets_are_committed_once(kafka) {
     kafka.note(kafka.committed());
 } => ["NoOffset", "[ok, NoOffset]", "[Offset(2)]"] }
 
+case! { a_stored_offset_does_not_move_the_committed_offset_back(kafka) {
+    kafka.fill("orders", 0, 5).await;
+    let consumer = kafka.reader(Offset::Beginning, &[]);
+    take(&consumer, 1).await;
+    consumer.commit(&list(&[("orders", 0, Offset::Offset(3))]), CommitMode::Sync).unwrap();
+    kafka.note(outcome(consumer.commit_consumer_state(CommitMode::Sync)));
+    take(&consumer, 3).await;
+    kafka.note(outcome(consumer.commit_consumer_state(CommitMode::Sync)));
+    kafka.note(kafka.committed());
+} => ["NoOffset", "ok", "[Offset(4)]"] }
+
 case! { storing_offsets_needs_the_partition_and_the_setting(kafka) {
     kafka.fill("orders", 0, 1).await;
     for automatic in ["true", "false"] {

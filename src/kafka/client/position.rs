@@ -89,8 +89,8 @@ pub(super) struct StoredOffset {
     pub(super) offset: Offset,
     pub(super) leader_epoch: Option<LeaderEpoch>,
     pub(super) metadata: String,
-    /// Whether the offset has been committed successfully.
-    pub(super) is_committed: bool,
+    /// Whether the next commit includes the offset even if it does not exceed the committed offset.
+    pub(super) is_forced: bool,
 }
 
 /// The state of a partition that only a service's consumer uses.
@@ -162,6 +162,11 @@ pub(super) struct AssignedPartition {
 }
 
 impl AssignedPartition {
+    /// Returns the stored offset if it needs a commit. As in librdkafka, a stored offset does not move the committed offset back.
+    pub(super) fn uncommitted(&self) -> Option<&StoredOffset> {
+        self.stored.as_ref().filter(|stored| stored.is_forced || self.service.committed.is_none_or(|last| stored.offset > last))
+    }
+
     pub(super) fn new(topic: usize, index: PartitionIndex, from: StartFrom) -> Self {
         Self {
             topic,

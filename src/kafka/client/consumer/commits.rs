@@ -161,7 +161,7 @@ impl KafkaConsumer {
             if self.notices.is_some() {
                 // A user program's consumer commits its stored offsets instead of its positions, and skips offsets that are already
                 // committed.
-                let stored = assigned.stored.as_ref().filter(|stored| !stored.is_committed);
+                let stored = assigned.uncommitted();
                 let position = |stored: &StoredOffset| PositionToCommit {
                     number: *number,
                     offset: stored.offset,
@@ -182,8 +182,7 @@ impl KafkaConsumer {
     /// Returns the offsets that a user program has stored but not yet committed.
     pub(in crate::client) fn stored(&self) -> Vec<OffsetToCommit> {
         let stored = |assigned: &AssignedPartition| {
-            let StoredOffset { offset, leader_epoch, metadata, .. } =
-                assigned.stored.clone().filter(|stored| !stored.is_committed)?;
+            let StoredOffset { offset, leader_epoch, metadata, .. } = assigned.uncommitted()?.clone();
             Some(OffsetToCommit { partition: self.name_of(assigned)?, offset, leader_epoch, metadata })
         };
         self.assigned.values().filter_map(stored).collect()
@@ -203,7 +202,7 @@ impl KafkaConsumer {
                     offset: *offset,
                     leader_epoch: *leader_epoch,
                     metadata: metadata.clone(),
-                    is_committed: false,
+                    is_forced: false,
                 });
             }
         }
@@ -505,7 +504,7 @@ impl KafkaConsumer {
                 assigned.service.committed = Some(committed.offset);
             }
             if let Some(stored) = assigned.stored.as_mut().filter(|stored| stored.offset == committed.offset) {
-                stored.is_committed = code.is_none();
+                stored.is_forced &= code.is_some();
             }
         }
         let is_hidden = commit.waiter == CommitWaiter::Async && self.notices.as_ref().is_some_and(|it| it.hides_async_commits);

@@ -55,7 +55,7 @@ impl KafkaConsumer {
         let auto_commits = self.auto_commits();
         for number in numbers.iter().filter(|_| auto_commits) {
             let stored = self.assigned.get_mut(number).and_then(|assigned| assigned.stored.as_mut());
-            stored.into_iter().for_each(|stored| stored.is_committed = false);
+            stored.into_iter().for_each(|stored| stored.is_forced = true);
         }
     }
 

@@ -15,7 +15,7 @@ use tribunal_model::context::{
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ProducerState, TransactionCall};
 use tribunal_model::ids::SendId;
-use tribunal_model::time::{Instant, Timestamp};
+use tribunal_model::time::{Duration, Instant, Timestamp};
 
 #[derive(Clone, Debug)]
 pub(super) struct ServiceProducer {
@@ -101,8 +101,9 @@ impl ServiceProducer {
         self.sends += 1;
         let send = SendId(u32::from(self.client) * SENDS_PER_CLIENT + self.sends);
         self.unfinished.insert(send, (number, timestamp));
-        let (record, deadline) =
-            (NewRecord { timestamp: Some(timestamp), ..record }, cx.mono().plus(self.producer.setup.config.max_block));
+        // librdkafka checks the timeouts of the records that have no partition yet once per second.
+        let deadline = Instant(cx.mono().plus(self.producer.setup.config.max_block).0.next_multiple_of(Duration::from_secs(1).0));
+        let record = NewRecord { timestamp: Some(timestamp), ..record };
         self.topic(topic).hold(HeldRecord { send, record, deadline, needs_partition });
     }
 
