@@ -154,7 +154,9 @@ pub(super) fn of_configs(
         (ErrorCode::InvalidRequest, _) if has_key_twice(changes) => Some("Error due to duplicate config keys".to_owned()),
         (ErrorCode::InvalidRequest, ConfigResource::Broker(_) | ConfigResource::Cluster) => {
             let is_fixed = |key: &str| {
-                Owner::Broker.keys().iter().any(|own| own.name == key) && !SYNONYMS.iter().any(|default| default.server == key)
+                Owner::Broker.keys().iter().any(|own| own.name == key)
+                    && !tribunal::config::known::AUTHORIZER.contains(&key)
+                    && !SYNONYMS.iter().any(|default| default.server == key)
             };
             let fixed: Vec<&str> = changes.iter().map(|(key, _)| *key).filter(|key| is_fixed(key)).collect();
             Some(format!("Cannot update these configs dynamically: [{}]", fixed.join(", ")))

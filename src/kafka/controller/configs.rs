@@ -150,6 +150,7 @@ fn validate_server_key(basis: &Basis<'_>, key: &str, value: Option<&str>) -> Res
         // The configuration key has no effect in the simulator, so any value is accepted.
         Lookup::Known => Ok(()),
         Lookup::Modelled(own) if DYNAMIC.contains(&own.name) => validate_own(basis, key, value),
+        Lookup::Modelled(own) if known::AUTHORIZER.contains(&own.name) => Ok(()),
         // A running broker would ignore the new value until it restarts.
         Lookup::Modelled(_) => Err(ErrorCode::InvalidRequest),
         // Kafka accepts unknown broker configuration keys, because plugins can define their own settings.

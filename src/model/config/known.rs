@@ -76,6 +76,9 @@ pub fn is_password(setting: &str) -> bool {
     PASSWORDS.iter().any(|name| setting.strip_suffix(name).is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('.')))
 }
 
+/// The keys that the authorizer reads at startup. The broker does not define them, so it accepts a dynamic value and ignores it.
+pub const AUTHORIZER: [&str; 2] = ["allow.everyone.if.no.acl.found", "super.users"];
+
 /// Returns whether the value of a broker configuration key must not be disclosed. This applies to passwords, also with a listener
 /// prefix, and to unknown keys, because a plugin may use such a key for a password. Source: `KafkaConfig.maybeSensitive`.
 #[must_use]
@@ -83,7 +86,7 @@ pub fn is_sensitive(key: &str) -> bool {
     let is_for_listener =
         |row: &Row| key.starts_with("listener.name.") && key.strip_suffix(row.name).is_some_and(|it| it.ends_with('.'));
     match rows(Owner::Broker).filter(|row| row.name == key || is_for_listener(row)).max_by_key(|row| row.name.len()) {
-        Some(row) => row.kind == "password",
+        Some(row) => row.kind == "password" || AUTHORIZER.contains(&row.name),
         None => matches!(Owner::Broker.lookup(key), Lookup::Unknown(_)),
     }
 }

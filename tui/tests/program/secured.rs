@@ -166,6 +166,20 @@ fn the_value_of_a_password_setting_appears_nowhere() {
 }
 
 #[test]
+fn a_change_to_the_authorizer_is_accepted_and_ignored() {
+    let cluster = Secured::start();
+    let mut ops = cluster.client("ops");
+    for (name, value) in [("super.users", "User:ops"), ("allow.everyone.if.no.acl.found", "true")] {
+        let configs = vec![AlterableConfig { name: name.to_owned(), value: Some(value.to_owned()), ..Default::default() }];
+        let resources = vec![AlterConfigsResource { resource_type: 4, configs, ..Default::default() }];
+        let request = IncrementalAlterConfigsRequest { resources, ..Default::default() };
+        let response: IncrementalAlterConfigsResponse = ops.ask(44, 1, 1, &request).expect("it responds");
+        assert_eq!(response.responses[0].error_code, 0, "{name}");
+    }
+    assert_eq!(produce(&mut ops, "salaries", batch(), with_acks(-1)), TOPIC_AUTHORIZATION_FAILED);
+}
+
+#[test]
 fn every_request_during_a_sasl_exchange_gets_the_error_response_of_kafka() {
     let decode = |hex: &str| -> Vec<u8> {
         (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).expect("it is hexadecimal")).collect()

@@ -9,7 +9,7 @@
 use tribunal_model::sorted::SortedMap;
 
 use super::{MetadataImage, TopicImage};
-use tribunal_model::config::{BrokerConfig, ConfigError, Lookup, Owner, TopicConfig, Variants};
+use tribunal_model::config::{BrokerConfig, ConfigError, Lookup, Owner, TopicConfig, Variants, known};
 use tribunal_model::ids::BrokerId;
 use tribunal_model::protocol::{ConfigResource, ConfigSource};
 
@@ -56,7 +56,7 @@ impl MetadataImage {
     #[must_use]
     pub fn broker_config(&self, broker: BrokerId, file: &BrokerConfig) -> BrokerConfig {
         let mut config = file.clone();
-        for (key, (value, _)) in self.dynamic_config(broker) {
+        for (key, (value, _)) in self.dynamic_config(broker).into_iter().filter(|(key, _)| !known::AUTHORIZER.contains(key)) {
             // Ignore errors, because `set` rejects topic defaults and keys that the simulator does not model.
             let _ = config.set(key, value);
         }
