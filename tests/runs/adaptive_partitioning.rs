@@ -76,3 +76,24 @@ fn a_leader_receives_records_again_once_it_is_available() {
     assert_eq!(sent_to_b1(3..7), 0, "the request timeout and the connection attempts do not make b1 available");
     assert!(sent_to_b1(9..12) > 80, "{}", sent_to_b1(9..12));
 }
+
+/// librdkafka changes the partition after `sticky.partitioning.linger.ms`, however large a batch may grow.
+#[test]
+fn a_librdkafka_partitioner_spreads_records_without_filling_a_batch() {
+    let text = r#"name = "sticky"
+        duration = "12s"
+        profile = "kafka"
+        cluster = { brokers = 3 }
+        topics = [{ name = "clicks", partitions = 3, replication-factor = 3 }]
+        [[producers]]
+        id = "web"
+        topic = "clicks"
+        config = { "batch.size" = 1000000, "partitioner" = "consistent_random" }
+        load = { from = "1s", until = "11s", rate = 40, keys = 0 }"#;
+    let scenario = Scenario::read(text, "sticky.toml").unwrap_or_else(|error| panic!("{error}"));
+    let outcome = Trial::of(&scenario).run(1);
+    for number in 0..3 {
+        let is_sent = |fact: &Fact| matches!(fact, Fact::Client(ClientFact::SendInvoked { partition, .. }) if partition.partition.0 == number);
+        assert!(outcome.events().iter().filter(|event| is_sent(&event.fact)).count() > 100, "partition {number}");
+    }
+}
