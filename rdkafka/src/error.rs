@@ -44,7 +44,7 @@ pub struct RDKafkaError {
 /// The action that the application must take after a transactional error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Remedy {
-    /// The call was a mistake and had no effect.
+    /// The call was invalid and had no effect.
     None,
     Retry,
     Abort,

@@ -5,7 +5,7 @@
 //! real clock.
 //!
 //! madsim derives `std::time::Instant` and `SystemTime` from one counter that only moves forward. If a fault sets a service's wall
-//! clock forward, both therefore jump. If a fault sets it back, both stand still until the wall clock has caught up. Tokio's clock
+//! clock forward, both therefore jump. If a fault sets it back, both stop until the wall clock has caught up. Tokio's clock
 //! and the timestamps of records are not affected by this limit.
 
 #[cfg(not(all(madsim, feature = "madsim")))]

@@ -30,7 +30,7 @@ fn orders(servers: &str, group: &str) -> KafkaResult<StreamConsumer> {
 }
 
 // ANCHOR: next
-/// Waits for the next order. The consumer recovers from nonfatal errors by itself, so they are only logged.
+/// Waits for the next order. The consumer recovers from nonfatal errors automatically, so they are only logged.
 async fn next(orders: &StreamConsumer) -> KafkaResult<BorrowedMessage<'_>> {
     loop {
         match orders.recv().await {

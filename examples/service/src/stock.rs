@@ -35,7 +35,7 @@ async fn next_orders(orders: &StreamConsumer) -> KafkaResult<Vec<OwnedMessage>> 
     while batch.len() < 10 {
         match timeout(Duration::from_millis(500), orders.recv()).await {
             Err(_) if !batch.is_empty() => break,
-            // The consumer recovers from nonfatal errors, such as the loss of a broker, by itself.
+            // The consumer recovers from nonfatal errors, such as the loss of a broker, automatically.
             Err(_) | Ok(Err(KafkaError::MessageConsumption(_))) => {}
             Ok(order) => batch.push(order?.detach()),
         }

@@ -103,7 +103,7 @@ impl<C: ConsumerContext + 'static, R> StreamConsumer<C, R> {
     /// Waits for the next record.
     ///
     /// # Errors
-    /// Returns an error if consumption fails, and also if a connection fails. The consumer recovers by itself from every error except
+    /// Returns an error if consumption fails, and also if a connection fails. The consumer recovers automatically from every error except
     /// [`KafkaError::MessageConsumptionFatal`].
     pub async fn recv(&self) -> Result<BorrowedMessage<'_>, KafkaError> {
         self.stream().next_message().await

@@ -20,7 +20,7 @@ use crate::message::{Message, OwnedHeaders, OwnedMessage, Timestamp, ToBytes};
 use crate::statistics::Statistics;
 use crate::util::{AsyncRuntime, Deadline, DefaultRuntime, Timeout};
 
-/// The interval at which [`FutureProducer::send`] tries again while the queue is full.
+/// The interval at which [`FutureProducer::send`] retries while the queue is full.
 const QUEUE_RETRY: Duration = Duration::from_millis(100);
 
 /// A record to send with a [`FutureProducer`].
@@ -241,7 +241,7 @@ impl<C: ClientContext + 'static, R: AsyncRuntime> FutureProducer<C, R> {
         }
     }
 
-    /// Waits for `timeout`. Calling this method is not necessary, because the producer completes its futures by itself.
+    /// Waits for `timeout`. Calling this method is not necessary, because the producer completes its futures in the background.
     pub fn poll<T: Into<Timeout>>(&self, timeout: T) {
         self.producer.poll(timeout);
     }

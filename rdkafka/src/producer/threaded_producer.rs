@@ -52,7 +52,7 @@ impl<C: ProducerContext<Part> + 'static, Part: Partitioner> ThreadedProducer<C, 
         self.producer.send(record)
     }
 
-    /// Waits for `timeout`. Calling this method is not necessary, because the producer invokes its callbacks by itself.
+    /// Waits for `timeout`. Calling this method is not necessary, because the producer invokes its callbacks in the background.
     pub fn poll<T: Into<Timeout>>(&self, timeout: T) {
         self.producer.poll(timeout);
     }

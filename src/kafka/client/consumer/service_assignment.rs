@@ -33,7 +33,7 @@ impl KafkaConsumer {
     pub(in crate::client) fn stop_consuming(&mut self, partitions: &[NamedPartition], cx: &mut Context<'_>) {
         let numbers: Vec<u32> = partitions.iter().filter_map(|named| self.number_of(named)).collect();
         self.commit_stored_again(&numbers);
-        // Except in the second half of a cooperative rebalance, the member commits by itself after its listener has returned.
+        // Except in the second half of a cooperative rebalance, the member commits automatically after its listener has returned.
         let is_synced = self.classic().is_some_and(|member| matches!(member.state, JoinState::Synced(..)));
         let commits_later = self.is_listener_running() && !is_synced;
         if self.auto_commits() && !numbers.is_empty() && !commits_later && self.may_commit().is_ok() {
