@@ -5,6 +5,7 @@ pub mod sim {
     macro_rules! moved {
         ($($old:ident => $new:path, $note:literal;)*) => {
             $(#[deprecated(note = $note)]
+            #[doc(hidden)]
             pub mod $old {
                 pub use $new::*;
             })*
@@ -30,6 +31,7 @@ pub mod trial {
     use crate::{Outcome, Trial};
 
     #[deprecated(note = "use `Trial`")]
+    #[doc(hidden)]
     #[derive(Clone, Debug)]
     pub struct TrialOptions {
         pub host: HostKind,
@@ -39,18 +41,21 @@ pub mod trial {
     }
 
     #[deprecated(note = "use `Trial::of(scenario).with_check(…).run(seed)`")]
+    #[doc(hidden)]
     #[must_use]
     pub fn run_with(scenario: &Scenario, seed: u64, mut check: impl CustomCheck) -> Outcome {
         Trial::of(scenario).run_checked(seed, Some(&mut check))
     }
 
     #[deprecated(note = "use `Trial::of(scenario).run(seed)`")]
+    #[doc(hidden)]
     #[must_use]
     pub fn hold(scenario: &Scenario, options: &TrialOptions) -> Outcome {
         Trial::of(scenario).host(options.host).keep_trace(options.keep_trace).run(options.seed)
     }
 
     #[deprecated(note = "use `Trial::of(scenario).with_client_summary().run(seed)`")]
+    #[doc(hidden)]
     #[must_use]
     pub fn hold_with_account(scenario: &Scenario, options: &TrialOptions) -> Outcome {
         Trial::of(scenario).host(options.host).keep_trace(options.keep_trace).with_client_summary().run(options.seed)
@@ -67,12 +72,14 @@ pub mod batch {
     use crate::{Batch, Failure, Plan, Trial};
 
     #[deprecated(note = "use `Trial::of(scenario).with_check(check).run_seeds(seeds)`")]
+    #[doc(hidden)]
     #[must_use]
     pub fn run_seeds_with<C: CustomCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) -> Batch {
         Trial::of(scenario).with_check(check).run_seeds(seeds)
     }
 
     #[deprecated(note = "use `Trial::run_plan`")]
+    #[doc(hidden)]
     pub fn hold(scenario: &Scenario, plan: &Plan, until_failure: bool, progress: &dyn Fn(u64, u64)) -> Batch {
         Trial::of(scenario).run_plan(plan, &BTreeSet::new(), &mut |batch, _| {
             progress(batch.seeds, batch.failed);
@@ -81,6 +88,7 @@ pub mod batch {
     }
 
     #[deprecated(note = "use `Trial::run_plan`")]
+    #[doc(hidden)]
     pub fn hold_until(
         scenario: &Scenario,
         plan: &Plan,
@@ -90,6 +98,7 @@ pub mod batch {
     }
 
     #[deprecated(note = "use `Trial::run_plan`")]
+    #[doc(hidden)]
     pub fn hold_rest(
         scenario: &Scenario,
         plan: &Plan,

@@ -138,28 +138,8 @@
 //!
 //! # Reading the source
 //!
-//! The library consists of four crates, and `tribunal` re-exports the other three. Cargo enforces the dependencies between the
-//! crates, and `tests/runs/house.rs` enforces the layering of the modules within each crate.
-//!
-//! | crate | modules | contents |
-//! |---|---|---|
-//! | `tribunal` | [`trial`] | running, checking and shrinking scenarios |
-//! | | [`service`](mod@service), [`testing`] | simulated services and property tests |
-//! | | [`live`], [`guide`], [`book`] | interactive sessions, lesson guides and the embedded book |
-//! | | [`sim`] | the simulator: event queue, network, clocks, disks, processes, faults and hosts |
-//! | | [`history`] | client histories in the format of Jepsen's Kafka tests |
-//! | | [`scenario`] | the scenario model, TOML parser and builder |
-//! | `tribunal-checks` (`src/checks`) | [`check`], [`marks`] | the checks and coverage points |
-//! | | [`trace`] | recorded events, with their descriptions, causes and views of the cluster |
-//! | `tribunal-kafka` (`src/kafka`) | [`node`], [`broker`] | the server process, and a broker's request handling, lifecycle and fetchers |
-//! | | [`controller`], [`raft`] | cluster metadata (registrations, leaders and ISRs) and the metadata quorum |
-//! | | [`coordinator`] | consumer groups, committed offsets and transactions |
-//! | | [`replica`], [`log`] | partition replicas, log segments and indexes |
-//! | | [`client`] | the producer, consumer and admin client |
-//! | `tribunal-model` (`src/model`) | [`context`], [`event`] | the interface between a state machine and the simulator, and all event types |
-//! | | [`ids`], [`time`], [`files`], [`error`], [`choice`], [`config`], [`pattern`], [`record`], [`protocol`], [`security`] | basic types |
-//!
-//! Start with `book/src/architecture.md`, which follows one record through the code. Each piece of state is modified by only one
+//! The library consists of four crates, and `tribunal` re-exports the other three. Start with `book/src/architecture.md`, which lists
+//! the layers of the modules and follows one record through the code. Each piece of state is modified by only one
 //! part of the code. For example, a leader's high watermark advances only in `fn advance_high_watermark` in [`replica::leader`]. To
 //! list the role transitions, run `grep -rn "fn become_" src`. To list the deliberate differences from Kafka, run
 //! `grep -rn "Kafka differs:" src`.

@@ -38,6 +38,7 @@ impl Deref for Seen {
 
 /// The former type of [`application::Watched`].
 #[deprecated(note = "use `application::Watched`")]
+#[doc(hidden)]
 pub struct Watched(application::Watched);
 
 impl Watched {
@@ -69,6 +70,7 @@ impl Gate for Watched {
 
 /// The former type of [`application::Applications`].
 #[deprecated(note = "use `application::Seen`")]
+#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Applications(Rc<RefCell<Seen>>);
 
@@ -112,6 +114,7 @@ impl Applications {
 
 /// The former type of [`application::Findings`], which documents the fields.
 #[deprecated(note = "use `application::Findings`")]
+#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Findings {
     pub clients: usize,
@@ -134,6 +137,7 @@ pub struct Findings {
 
 /// The former type of [`application::Compared`], which documents the fields.
 #[deprecated(note = "use `application::Compared`")]
+#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Compared {
     pub read: u64,

@@ -20,6 +20,7 @@
 //! never makes a decision that belongs to a state machine.
 
 #[deprecated(note = "inject a `response` fault with `Served::inject` or `Live::fault`")]
+#[doc(hidden)]
 pub mod answers;
 mod apis;
 pub mod application;

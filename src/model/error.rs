@@ -270,4 +270,5 @@ pub enum StorageError {
 
 /// The old name of [`StorageError`].
 #[deprecated(note = "renamed to `StorageError`")]
+#[doc(hidden)]
 pub type Fault = StorageError;

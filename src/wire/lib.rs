@@ -9,6 +9,9 @@
 //! Invariant: the memory used by a decoded message is proportional to the size of the frame, regardless of the lengths that the
 //! frame declares.
 //!
+//! Tribunal does not use the `kafka-protocol` crate, because version 0.18 of that crate violates this invariant: it allocates an array
+//! with the length that a frame declares. That crate also adds about 90,000 lines to every build, whereas this crate has 2,500.
+//!
 //! * [`codec`] encodes and decodes the field types.
 //! * [`message`] contains the macro that generates structs from a table of fields.
 //! * [`messages`] contains the field table, which `examples/generate.rs` generates from Kafka's message definitions.

@@ -15,49 +15,16 @@ const WIRE: &str = "../src/wire";
 /// The path of the generated message definitions.
 const GENERATED: &str = "../src/wire/messages.rs";
 
-/// The layer of each module. A module may import only from lower layers. Cargo enforces this rule between crates, and this test
-/// enforces it within each crate.
-const LAYERS: &[(&str, u32)] = &[
-    // The `compat` module holds legacy paths that `sim` still exports. No other module uses the legacy paths, so this test does not
-    // check what `compat` imports.
-    ("compat", 0),
-    ("ids", 0),
-    ("sorted", 0),
-    ("book", 0),
-    ("encoding", 0),
-    ("time", 1),
-    ("files", 1),
-    ("error", 2),
-    ("choice", 2),
-    ("pattern", 3),
-    ("config", 4),
-    ("record", 5),
-    ("security", 5),
-    ("protocol", 6),
-    ("event", 10),
-    ("context", 20),
-    ("log", 30),
-    ("client", 30),
-    ("trace", 30),
-    ("replica", 40),
-    ("raft", 40),
-    ("check", 40),
-    ("marks", 40),
-    ("history", 42),
-    ("handler", 45),
-    ("controller", 50),
-    // The transaction coordinator uses the controller's metadata to find the leaders that it sends markers to.
-    ("coordinator", 55),
-    ("broker", 60),
-    ("node", 70),
-    ("scenario", 80),
-    ("sim", 90),
-    ("trial", 100),
-    ("live", 100),
-    ("guide", 100),
-    ("service", 110),
-    ("testing", 120),
-];
+/// Returns the layer of each module, from the table on the book's architecture page. A module may import only from lower layers.
+fn layers() -> BTreeMap<&'static str, u32> {
+    let row = |line: &'static str| {
+        let mut cells = line.strip_prefix('|')?.split('|');
+        let layer: u32 = cells.next()?.trim().parse().ok()?;
+        Some(cells.next()?.split('`').skip(1).step_by(2).map(move |module| (module, layer)))
+    };
+    // Any module may re-export the deprecated paths in `compat`.
+    include_str!("../../book/src/architecture.md").lines().filter_map(row).flatten().chain([("compat", 0)]).collect()
+}
 
 /// The pairs of modules that may import each other. Configurations, records and messages use types from `event`, while events in
 /// turn contain configurations, records and messages.
@@ -71,7 +38,7 @@ const HOSTS: &[&str] = &["src/sim/host", "src/trial/explore", "src/service", "sr
 
 #[test]
 fn a_module_imports_only_from_lower_layers() {
-    let layers: BTreeMap<&str, u32> = LAYERS.iter().copied().collect();
+    let layers = layers();
     let mut wrong = Vec::new();
     for file in rust_files(SOURCE).into_iter().filter(|file| file != Path::new(MOVED) && !file.starts_with(WIRE)) {
         let module = top_module(&file);
@@ -136,7 +103,7 @@ fn the_high_watermark_has_one_writer() {
 fn files_have_at_most_600_lines() {
     let large: Vec<_> = rust_files(SOURCE)
         .into_iter()
-        .chain(rust_files("../tui/src"))
+        .chain(["", "console/", "course/", "screen/", "shell/", "web/"].iter().flat_map(|part| rust_files(&format!("../tui/{part}src"))))
         .chain(rust_files("../serve/src"))
         .filter(|file| file != Path::new(GENERATED))
         .map(|file| (fs::read_to_string(&file).expect("the file can be read").lines().count(), file))

@@ -1,31 +1,19 @@
-//! The parts of the `tribunal` binary that other programs and tests can use.
-//!
-//! * [`screen`] contains the model, messages, key bindings and event loop of the terminal UI.
-//! * [`flow`] computes the diagram of producers, partitions and consumers that the terminal and the animations draw.
-//! * [`panes`] contains the pure functions that draw the model into a buffer.
-//! * [`narrate`](mod@narrate) prints a run as plain text and reads the answers to its questions from an input stream.
-//! * [`prompt`] is the shell, which controls a simulated cluster with text commands.
-//! * [`learn`] contains the course exercises and their grader.
-//! * [`page`] provides the same UI in a browser.
-//! * [`site`] renders the book as web pages.
-//! * [`export`] converts a rendered buffer to plain text, ANSI text or SVG.
-//!
-//! Invariant: only `screen::terminal` accesses a terminal or a clock. The same recording, keys and size always produce the same
-//! frame.
+//! The parts of the `tribunal` binary that other programs and tests can use. Each module is implemented in one of the crates in this
+//! package's directory.
 
 #[doc(hidden)]
-pub mod dump;
-pub mod export;
+pub use tribunal_console::files;
+pub use tribunal_console::stories;
+pub use tribunal_course::learn;
+pub use tribunal_screen::{flow, narrate, panes, screen};
 #[doc(hidden)]
-pub mod files;
-pub mod flow;
-pub mod learn;
-mod markup;
-pub mod narrate;
-pub mod page;
-pub mod panes;
-pub mod prompt;
-pub mod scene;
-pub mod screen;
-pub mod site;
-pub mod stories;
+pub use tribunal_shell::dump;
+pub use tribunal_shell::prompt;
+pub use tribunal_site::{page, scene, site};
+
+/// Exports a run or a rendered frame in various formats.
+pub mod export {
+    #[cfg(not(target_family = "wasm"))]
+    pub use tribunal_console::perfetto::perfetto;
+    pub use tribunal_screen::export::*;
+}

@@ -1,4 +1,4 @@
-//! Tribunal's web page as a WebAssembly module with no imports. The logic lives in `tui/src/page`, and this crate only passes
+//! Tribunal's web page as a WebAssembly module with no imports. The logic lives in `tui/web/src/page`, and this crate only passes
 //! strings in and out.
 //!
 //! The caller allocates a buffer with [`room`], writes a request into it, calls [`answer`], and reads [`length`] bytes from the
@@ -13,7 +13,7 @@ use std::panic::set_hook;
 use tribunal::scenario::Scenario;
 use tribunal::sim::host::{RunOptions, run};
 use tribunal::trace::Recorder;
-use tribunal_tui::page::Page;
+use tribunal_site::page::Page;
 
 thread_local! {
     static PAGE: RefCell<Page> = RefCell::default();

@@ -39,6 +39,7 @@ impl Harms {
 impl Host {
     /// Replaces the response faults that apply to future requests.
     #[deprecated(note = "inject a `response` fault with `Served::inject` or `Live::fault`")]
+    #[doc(hidden)]
     pub fn harm_answers(&mut self, faults: Vec<AnswerFault>) {
         self.harms.faults = faults;
     }

@@ -84,4 +84,5 @@ pub use transactions::TransactionEnd;
 
 /// A deprecated alias for [`LogLocation`].
 #[deprecated(note = "renamed to `LogLocation`")]
+#[doc(hidden)]
 pub type LogPlace = LogLocation;

@@ -4,15 +4,14 @@
 use std::ops::ControlFlow;
 
 use tribunal::check::group_failure::GroupFailure;
+use tribunal::check::{CheckResult, Checks};
 use tribunal::trace::line::line;
 use tribunal::trial::doom::{Doom, doom_with_jobs};
-use tribunal::{Status, Step};
+use tribunal::{Scenario, Status, Step};
 
-use super::explain::evaluate;
-use super::problem::Problem;
-use super::shrink::main_violation;
-use super::source::RecordedRun;
-use super::{ExitVerdict, output};
+use crate::output;
+use crate::problem::{ExitVerdict, Problem};
+use crate::source::RecordedRun;
 
 const FUTURES: u64 = 20;
 /// The width of a bar in the chart when every rerun fails.
@@ -21,7 +20,7 @@ const BAR: u64 = 40;
 const EVENTS: usize = 6;
 
 /// Prints the analysis for the check `name`, or for the main violation if `name` is empty.
-pub(super) fn print(recorded: &RecordedRun, name: &str, jobs: usize) -> Result<ExitVerdict, Problem> {
+pub fn print(recorded: &RecordedRun, name: &str, jobs: usize) -> Result<ExitVerdict, Problem> {
     let (scenario, trace) = (&recorded.scenario, &recorded.trace);
     let seed = trace.run().map_or(scenario.seed, |run| run.seed);
     let mut violated = evaluate(recorded);
@@ -75,4 +74,20 @@ pub(super) fn print(recorded: &RecordedRun, name: &str, jobs: usize) -> Result<E
         output::line(&format!("  {}", line(event, &names, &trace.events).trim()))?;
     }
     Ok(ExitVerdict::Met)
+}
+
+/// Evaluates all checks on the recorded events.
+pub fn evaluate(recorded: &RecordedRun) -> Vec<CheckResult> {
+    let RecordedRun { scenario, trace, .. } = recorded;
+    let seed = trace.run().map_or(scenario.seed, |run| run.seed);
+    let mut checks = Checks::new(scenario.drawn(seed).promises());
+    trace.events.iter().for_each(|event| checks.observe(event));
+    checks.finish()
+}
+
+/// Returns the violation that a command analyzes by default. A shrunk scenario is named after the check that it was shrunk for, so
+/// that check comes first. The checks that affect the verdict come next, followed by the advisory checks.
+pub fn main_violation<'a>(scenario: &Scenario, checks: &'a [CheckResult]) -> Option<&'a CheckResult> {
+    let violated = checks.iter().filter(|check| check.status == Status::Violated);
+    violated.min_by_key(|check| (check.name != scenario.name, !check.decides))
 }

@@ -4,14 +4,14 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::Path;
 
+use crate::files::quoted;
 use tribunal::book::FILES;
-use tribunal_tui::files::quoted;
 
-use crate::commands::problem::Problem;
-use crate::commands::{ExitVerdict, output};
+use crate::output;
+use crate::problem::{ExitVerdict, Problem};
 
 /// Writes the example files under `folder`, using their paths in the repository.
-pub(super) fn write(folder: &Path) -> Result<ExitVerdict, Problem> {
+pub fn write(folder: &Path) -> Result<ExitVerdict, Problem> {
     let shown = |path: &Path| quoted(&path.display().to_string()).to_string();
     let mut written = 0;
     for (name, bytes) in FILES {

@@ -4,19 +4,18 @@
 use std::fs::File;
 use std::path::Path;
 
+use crate::{files, output, source};
 use serde_json::{Value, json};
 use tribunal::Verdict;
 use tribunal::check::Promises;
 use tribunal::event::Event;
 use tribunal::event::counted;
 use tribunal::history::{self, Anomaly, History, HistoryError, JudgeOptions, Judgement, ReadHistory, Standing, Validity};
-use tribunal_tui::files;
 
-use super::problem::Problem;
-use super::{ExitVerdict, output, source};
+use crate::problem::{ExitVerdict, Problem};
 
 /// Writes the history of a run.
-pub(crate) fn write(path: &Path, events: &[Event], promises: &Promises) -> Result<(), Problem> {
+pub fn write(path: &Path, events: &[Event], promises: &Promises) -> Result<(), Problem> {
     let mut text = Vec::new();
     history::record(events, promises).write(&mut text)?;
     let written = files::replace(path, &String::from_utf8_lossy(&text));
@@ -24,12 +23,12 @@ pub(crate) fn write(path: &Path, events: &[Event], promises: &Promises) -> Resul
 }
 
 /// Returns whether `path` is a Jepsen history file, based on its extension.
-pub(crate) fn is_history(path: &Path) -> bool {
+pub fn is_history(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("edn"))
 }
 
 /// Checks a history. If the file is malformed, the operations before the error are still checked.
-pub(crate) fn check(path: &Path, options: JudgeOptions, as_json: bool) -> Result<ExitVerdict, Problem> {
+pub fn check(path: &Path, options: JudgeOptions, as_json: bool) -> Result<ExitVerdict, Problem> {
     let open = || File::open(path).map_err(|error| Problem::new(format!("cannot read {}: {error}", path.display())));
     let ReadHistory { history, error } = match source::built_in(path) {
         Some(bytes) => History::read(bytes),

@@ -12,9 +12,9 @@ use tribunal::scenario::Scenario;
 use tribunal::trace::Trace;
 use tribunal::trial::Outcome;
 
-use super::verdict;
+use crate::verdict;
 
-pub(crate) fn of_run(scenario: &Scenario, outcome: &Outcome, wall_us: u64) -> Value {
+pub fn of_run(scenario: &Scenario, outcome: &Outcome, wall_us: u64) -> Value {
     let faults: Vec<_> =
         outcome.summary.faults.iter().map(|fault| json!({ "fault": fault.text, "effect": fault.effect.to_string() })).collect();
     json!({
@@ -38,14 +38,14 @@ pub(crate) fn of_run(scenario: &Scenario, outcome: &Outcome, wall_us: u64) -> Va
 }
 
 /// The result of checking a saved trace.
-pub(crate) struct TraceJudgement<'r> {
-    pub(crate) scenario: &'r Scenario,
-    pub(crate) checks: &'r [CheckResult],
-    pub(crate) verdict: &'r Verdict,
-    pub(crate) account: &'r Account,
+pub struct TraceJudgement<'r> {
+    pub scenario: &'r Scenario,
+    pub checks: &'r [CheckResult],
+    pub verdict: &'r Verdict,
+    pub account: &'r Account,
 }
 
-pub(crate) fn of_trace(trace: &Trace, judgement: &TraceJudgement<'_>) -> Value {
+pub fn of_trace(trace: &Trace, judgement: &TraceJudgement<'_>) -> Value {
     let TraceJudgement { scenario, checks, verdict, account } = *judgement;
     json!({
         "scenario": scenario.name,
@@ -60,7 +60,7 @@ pub(crate) fn of_trace(trace: &Trace, judgement: &TraceJudgement<'_>) -> Value {
     })
 }
 
-pub(crate) fn of_account(account: &Account) -> Value {
+pub fn of_account(account: &Account) -> Value {
     let by_code = |codes: &BTreeMap<ErrorCode, u64>| -> Map<String, Value> {
         codes.iter().map(|(code, count)| (code.name().to_owned(), json!(count))).collect()
     };
@@ -166,7 +166,7 @@ fn of_health(health: &Health) -> Value {
     })
 }
 
-pub(crate) fn of_checks(checks: &[CheckResult]) -> Value {
+pub fn of_checks(checks: &[CheckResult]) -> Value {
     let rows = checks.iter().map(|check| {
         json!({
             "name": check.name,
@@ -193,7 +193,7 @@ fn of_idle_times(times: &[IdleTime]) -> Value {
     rows.collect()
 }
 
-pub(crate) fn of_counts(counts: &Counts) -> Value {
+pub fn of_counts(counts: &Counts) -> Value {
     let map: Map<String, Value> = counts.iter().map(|(name, count)| (name.to_owned(), json!(count))).collect();
     Value::Object(map)
 }

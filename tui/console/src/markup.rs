@@ -4,7 +4,7 @@ use tribunal::trace::keys::is_plain;
 
 /// Escapes the content of an element. A character that XML cannot represent, or that reverses the direction of the following text,
 /// is replaced with U+FFFD, so the number of characters on the screen does not change.
-pub(crate) fn content(text: &str) -> String {
+pub fn content(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for letter in text.chars() {
         match letter {
@@ -20,6 +20,6 @@ pub(crate) fn content(text: &str) -> String {
 }
 
 /// Like [`content`], but also escapes double quotes, so the result can be used as the value of an attribute.
-pub(crate) fn attribute(text: &str) -> String {
+pub fn attribute(text: &str) -> String {
     content(text).replace('"', "&quot;")
 }

@@ -6,8 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use tribunal::trace::keys::{is_plain, one_line};
 
-use super::ExitVerdict;
-use super::problem::Problem;
+use crate::problem::{ExitVerdict, Problem};
 
 /// Whether output to a closed pipe is discarded instead of ending the command.
 static DISCARDS_OUTPUT: AtomicBool = AtomicBool::new(false);
@@ -16,17 +15,17 @@ static IS_CLOSED: AtomicBool = AtomicBool::new(false);
 
 /// Makes the command continue after its output pipe is closed, so that it writes its files and exits with the status of its
 /// verdict.
-pub(crate) fn continue_after_closed_pipe() {
+pub fn continue_after_closed_pipe() {
     DISCARDS_OUTPUT.store(true, Ordering::Relaxed);
 }
 
 /// Returns whether output has been discarded because the pipe is closed. A command should then start no further runs.
-pub(crate) fn is_closed() -> bool {
+pub fn is_closed() -> bool {
     IS_CLOSED.load(Ordering::Relaxed)
 }
 
 /// Converts the result of a write to standard output. Every write by a command that has a verdict must pass through this function.
-pub(crate) fn written(result: io::Result<()>) -> Result<(), Problem> {
+pub fn written(result: io::Result<()>) -> Result<(), Problem> {
     match result.map_err(Problem::from) {
         Err(Problem::ClosedPipe) if DISCARDS_OUTPUT.load(Ordering::Relaxed) => {
             IS_CLOSED.store(true, Ordering::Relaxed);
@@ -38,28 +37,28 @@ pub(crate) fn written(result: io::Result<()>) -> Result<(), Problem> {
 
 /// Returns the verdict of a command that stopped early because its output pipe was closed. A failure is final, but a command that
 /// has not failed yet has no verdict.
-pub(crate) fn cut_short(has_failed: bool) -> Result<ExitVerdict, Problem> {
+pub fn cut_short(has_failed: bool) -> Result<ExitVerdict, Problem> {
     if has_failed { Ok(ExitVerdict::NotMet) } else { Err(Problem::ClosedPipe) }
 }
 
 /// Prints a note to standard error. Unlike `eprintln!`, this function does not panic if standard error is closed.
-pub(crate) fn note(text: &str) {
+pub fn note(text: &str) {
     let _ = writeln!(io::stderr(), "{}", shown(text));
 }
 
 /// Prints `text` as the entire output of a successful command.
-pub(crate) fn print(text: &str) -> Result<ExitVerdict, Problem> {
+pub fn print(text: &str) -> Result<ExitVerdict, Problem> {
     line(text)?;
     Ok(ExitVerdict::Met)
 }
 
-pub(crate) fn line(text: &str) -> Result<(), Problem> {
+pub fn line(text: &str) -> Result<(), Problem> {
     let mut out = io::stdout().lock();
     written(writeln!(out, "{}", shown(text.trim_end())).and_then(|()| out.flush()))
 }
 
 /// Escapes control characters, so that user-supplied text cannot control the terminal. Escaping keeps a JSON document valid.
-pub(crate) fn shown(text: &str) -> Cow<'_, str> {
+pub fn shown(text: &str) -> Cow<'_, str> {
     let is_harmless = |letter: char| is_plain(letter) || letter == '\n' || letter == '\t';
     if text.chars().all(is_harmless) {
         return Cow::Borrowed(text);
@@ -74,6 +73,6 @@ pub(crate) fn shown(text: &str) -> Cow<'_, str> {
 }
 
 /// Escapes control characters and line breaks, so that a record key cannot imitate a line of the verdict.
-pub(crate) fn in_line(text: &str) -> Cow<'_, str> {
+pub fn in_line(text: &str) -> Cow<'_, str> {
     one_line(text)
 }

@@ -1,4 +1,4 @@
-//! Errors caused by invalid input, which make the program exit with status 2.
+//! The exit status of a command, and the errors caused by invalid input, which make the program exit with status 2.
 
 use std::io::Write as _;
 use std::ops::Range;
@@ -6,16 +6,32 @@ use std::ops::Range;
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 use tribunal::scenario::ScenarioError;
 use tribunal::trace::keys::is_plain;
+use tribunal::{Verdict, VerdictStatus};
 
-use super::output::shown;
-use tribunal_tui::files::PathError;
-use tribunal_tui::panes::put::wrapped;
+use crate::files::PathError;
+use crate::output::shown;
+use crate::text::wrapped;
 
 /// The width at which the messages around a source snippet are wrapped.
 const COLUMNS: i32 = 96;
 
+/// The exit status of a command that had valid input.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExitVerdict {
+    /// Exit status 0.
+    Met,
+    /// Exit status 1.
+    NotMet,
+}
+
+impl From<&Verdict> for ExitVerdict {
+    fn from(verdict: &Verdict) -> Self {
+        if verdict.status() == VerdictStatus::Failed { Self::NotMet } else { Self::Met }
+    }
+}
+
 #[derive(Debug)]
-pub(crate) enum Problem {
+pub enum Problem {
     /// An error at a specific location in a scenario, a setting or a fault.
     Scenario {
         message: String,
@@ -34,16 +50,16 @@ pub(crate) enum Problem {
 }
 
 impl Problem {
-    pub(crate) fn new(message: impl Into<String>) -> Self {
+    pub fn new(message: impl Into<String>) -> Self {
         Self::Other { message: message.into(), help: None }
     }
 
-    pub(crate) fn with_help(message: impl Into<String>, help: impl Into<String>) -> Self {
+    pub fn with_help(message: impl Into<String>, help: impl Into<String>) -> Self {
         Self::Other { message: message.into(), help: Some(help.into()) }
     }
 
     /// Prints the error to standard error, in color if the terminal supports it.
-    pub(crate) fn print(&self) {
+    pub fn print(&self) {
         let _ = writeln!(anstream::stderr(), "{}", self.report());
     }
 

@@ -2,54 +2,55 @@
 
 use std::path::Path;
 
+use crate::files::quoted;
+use crate::position::find_step;
+use crate::stories::suggestion;
 use clap::{Args, ValueEnum};
 use tribunal::choice::Luck;
 use tribunal::config::known;
 use tribunal::event::Event;
 use tribunal::ids::Step;
-use tribunal::live::replay::is_session_file;
+use tribunal::live::Recorded;
+use tribunal::live::replay::{Replay, SessionError, SessionFile, is_session_file};
 use tribunal::scenario::{self, Scenario, ScenarioFile, ScenarioKind};
 use tribunal::trace::life::{self, RecordId};
 use tribunal::trace::{Names, PROGRAM, Trace, TraceError};
 use tribunal::trial::{Outcome, Trial};
-use tribunal_tui::files::quoted;
-use tribunal_tui::screen::position::find_step;
-use tribunal_tui::stories::suggestion;
 
-use super::problem::Problem;
-use super::{output, replay};
+use crate::output;
+use crate::problem::Problem;
 
 /// A scenario and the command-line options that modify it.
 #[derive(Args, Debug, Clone)]
-pub(crate) struct ScenarioOptions {
+pub struct ScenarioOptions {
     /// A scenario file, or the name of a built-in scenario such as 06-lost-ack.
-    pub(crate) scenario: String,
+    pub scenario: String,
     /// The seed, such as 0x2a17 or 10775. Defaults to the scenario's seed.
     #[arg(long, value_parser = seed)]
-    pub(crate) seed: Option<u64>,
+    pub seed: Option<u64>,
     #[command(flatten)]
-    pub(crate) changes: Changes,
+    pub changes: Changes,
 }
 
 /// The command-line options that modify a scenario.
 #[derive(Args, Debug, Clone, Default)]
-pub(crate) struct Changes {
+pub struct Changes {
     /// Override a setting, such as `producer.p1.acks=all`, `topic.orders.min.insync.replicas=2` or `truncation=high-watermark`.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = setting)]
-    pub(crate) settings: Vec<(String, String)>,
+    pub settings: Vec<(String, String)>,
     /// Add a fault in the syntax of `[[faults]]`, such as `at = "1.2s", crash = "leader(orders-0)"`.
     #[arg(long = "fault", value_name = "FAULT")]
-    pub(crate) faults: Vec<String>,
+    pub faults: Vec<String>,
     /// Pin the outcome of a random choice, such as `loss b2->b3 fetch-response #17 = drop`.
     #[arg(long = "choose", value_name = "CHOICE")]
-    pub(crate) choices: Vec<String>,
+    pub choices: Vec<String>,
     /// Enable or disable random choices.
     #[arg(long = "randomness", alias = "luck", value_enum, value_name = "MODE")]
-    pub(crate) luck: Option<Fortune>,
+    pub luck: Option<Fortune>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Fortune {
+pub enum Fortune {
     /// Derive random choices from the seed.
     Seeded,
     /// Always choose the harmless outcome of each random choice, such as delivering a message instead of dropping it.
@@ -57,7 +58,7 @@ pub(crate) enum Fortune {
 }
 
 impl Fortune {
-    pub(crate) fn word(self) -> &'static str {
+    pub fn word(self) -> &'static str {
         match self {
             Self::Seeded => "seeded",
             Self::None => "none",
@@ -76,13 +77,13 @@ impl From<Fortune> for Luck {
 
 impl ScenarioOptions {
     /// Returns the command that reproduces the run with `seed` and `settings`.
-    pub(crate) fn command(&self, seed: u64, settings: &[(String, String)]) -> String {
+    pub fn command(&self, seed: u64, settings: &[(String, String)]) -> String {
         format!("tribunal run {} --seed {seed:#x}{}", quoted(&self.scenario), self.changes.as_arguments(settings))
     }
 
     /// Returns the command that repeats this run with `settings`. The command includes `--seed` only if the user passed that
     /// option.
-    pub(crate) fn command_as_typed(&self, settings: &[(String, String)]) -> String {
+    pub fn command_as_typed(&self, settings: &[(String, String)]) -> String {
         match self.seed {
             Some(seed) => self.command(seed, settings),
             None => format!("tribunal run {}{}", quoted(&self.scenario), self.changes.as_arguments(settings)),
@@ -90,12 +91,12 @@ impl ScenarioOptions {
     }
 
     /// Returns the command that opens this run in the terminal UI.
-    pub(crate) fn watch_command(&self) -> String {
+    pub fn watch_command(&self) -> String {
         let seed = self.seed.map_or_else(String::new, |seed| format!(" --seed {seed:#x}"));
         format!("tribunal watch {}{seed}{}", quoted(&self.scenario), self.changes.as_arguments(&self.changes.settings))
     }
 
-    pub(crate) fn read(&self) -> Result<Scenario, Problem> {
+    pub fn read(&self) -> Result<Scenario, Problem> {
         self.changes.apply(find(&self.scenario)?)
     }
 }
@@ -105,7 +106,7 @@ impl Changes {
         self.settings.is_empty() && self.faults.is_empty() && self.choices.is_empty() && self.luck.is_none()
     }
 
-    pub(crate) fn apply(&self, mut scenario: Scenario) -> Result<Scenario, Problem> {
+    pub fn apply(&self, mut scenario: Scenario) -> Result<Scenario, Problem> {
         if !self.settings.is_empty() {
             scenario = scenario.with_settings(&self.settings)?;
         }
@@ -122,7 +123,7 @@ impl Changes {
     }
 
     /// Formats these changes as command-line arguments, using `settings` in place of the stored settings.
-    pub(crate) fn as_arguments(&self, settings: &[(String, String)]) -> String {
+    pub fn as_arguments(&self, settings: &[(String, String)]) -> String {
         let mut text = String::new();
         for (key, value) in settings {
             text += &format!(" --set {}", quoted(&format!("{key}={value}")));
@@ -141,13 +142,13 @@ impl Changes {
 }
 
 /// Reads a scenario file, or looks up a built-in scenario by name.
-pub(crate) fn find(name: &str) -> Result<Scenario, Problem> {
+pub fn find(name: &str) -> Result<Scenario, Problem> {
     let file = find_file(name)?;
     Ok(Scenario::read(&file.text, &file.name)?)
 }
 
 /// Returns the text of a scenario file or a built-in scenario.
-pub(crate) fn find_file(name: &str) -> Result<ScenarioFile, Problem> {
+pub fn find_file(name: &str) -> Result<ScenarioFile, Problem> {
     if is_trace(Path::new(name)) {
         if is_session_file(Path::new(name)) {
             let help = "use `tribunal replay` to rerun a session; `watch`, `explain` and `check` also accept sessions";
@@ -168,7 +169,7 @@ pub(crate) fn find_file(name: &str) -> Result<ScenarioFile, Problem> {
     Err(Problem::with_help(format!("there is no scenario or file named `{name}`"), suggestion(name)))
 }
 
-pub(crate) fn kind_word(kind: ScenarioKind) -> &'static str {
+pub fn kind_word(kind: ScenarioKind) -> &'static str {
     match kind {
         ScenarioKind::Story => "story",
         ScenarioKind::Rule => "rule",
@@ -181,16 +182,16 @@ pub(crate) fn kind_word(kind: ScenarioKind) -> &'static str {
 }
 
 /// A run with its trace.
-pub(crate) struct RecordedRun {
-    pub(crate) trace: Trace,
+pub struct RecordedRun {
+    pub trace: Trace,
     /// The scenario that produced the run.
-    pub(crate) scenario: Scenario,
+    pub scenario: Scenario,
     /// The outcome, or `None` if the run was read from a trace file.
-    pub(crate) outcome: Option<Outcome>,
+    pub outcome: Option<Outcome>,
 }
 
 /// Runs a scenario or reads a trace file. If the options change the seed or the scenario of a trace, the scenario is rerun.
-pub(crate) fn record(options: &ScenarioOptions) -> Result<RecordedRun, Problem> {
+pub fn record(options: &ScenarioOptions) -> Result<RecordedRun, Problem> {
     let path = Path::new(&options.scenario);
     if is_trace(path) {
         let RecordedRun { trace, scenario, outcome } = open_trace(path)?;
@@ -206,13 +207,13 @@ pub(crate) fn record(options: &ScenarioOptions) -> Result<RecordedRun, Problem> 
 }
 
 /// Loads a run from a trace file.
-pub(crate) fn open_trace(path: &Path) -> Result<RecordedRun, Problem> {
+pub fn open_trace(path: &Path) -> Result<RecordedRun, Problem> {
     let trace = read_trace(path)?;
     Ok(RecordedRun { scenario: scenario_of(&trace)?, trace, outcome: None })
 }
 
 /// Loads a scenario by name, from a file or from a trace. If the scenario comes from a trace, also returns the trace's seed.
-pub(crate) fn find_with_seed(name: &str) -> Result<(Scenario, Option<u64>), Problem> {
+pub fn find_with_seed(name: &str) -> Result<(Scenario, Option<u64>), Problem> {
     let path = Path::new(name);
     if is_trace(path) {
         let trace = read_trace(path)?;
@@ -223,7 +224,7 @@ pub(crate) fn find_with_seed(name: &str) -> Result<(Scenario, Option<u64>), Prob
 
 /// Returns a copy of the options with the command-line settings, faults and pinned choices removed. Returns `None` if there is
 /// nothing to remove.
-pub(crate) fn without_additions(options: &ScenarioOptions) -> Option<ScenarioOptions> {
+pub fn without_additions(options: &ScenarioOptions) -> Option<ScenarioOptions> {
     let Changes { settings, faults, choices, .. } = &options.changes;
     if settings.is_empty() && faults.is_empty() && choices.is_empty() {
         return None;
@@ -233,16 +234,16 @@ pub(crate) fn without_additions(options: &ScenarioOptions) -> Option<ScenarioOpt
 }
 
 /// Runs a scenario and keeps its trace.
-pub(crate) fn record_scenario(scenario: Scenario, seed: u64) -> RecordedRun {
+pub fn record_scenario(scenario: Scenario, seed: u64) -> RecordedRun {
     let mut outcome = Trial::of(&scenario).with_client_summary().run(seed);
     let trace = outcome.trace.take().expect("the trial keeps its trace by default");
     RecordedRun { trace, scenario, outcome: Some(outcome) }
 }
 
 /// Reads a trace file, or replays a session file to obtain its trace.
-pub(crate) fn read_trace(path: &Path) -> Result<Trace, Problem> {
+pub fn read_trace(path: &Path) -> Result<Trace, Problem> {
     if is_session_file(path) {
-        let (_, replay) = replay::run(path)?;
+        let (_, replay) = replay_session(path)?;
         if let Some(step) = replay.difference {
             output::note(&format!(
                 "{}: from step {} onward, the replay differs from the recorded session, because this version handles the same \
@@ -276,18 +277,18 @@ fn is_trace(path: &Path) -> bool {
 
 /// Returns the embedded copy of a file, given its path in the repository. This lets the book's commands work outside the
 /// repository. A file on disk takes precedence.
-pub(crate) fn built_in(path: &Path) -> Option<&'static [u8]> {
+pub fn built_in(path: &Path) -> Option<&'static [u8]> {
     tribunal::book::FILES.iter().find(|(name, _)| Path::new(name) == path && !path.exists()).map(|(_, bytes)| *bytes)
 }
 
 /// Returns the scenario stored in the first event of a trace.
-pub(crate) fn scenario_of(trace: &Trace) -> Result<Scenario, Problem> {
+pub fn scenario_of(trace: &Trace) -> Result<Scenario, Problem> {
     let run = trace.run().ok_or_else(|| Problem::new("the trace does not begin with RunStarted"))?;
     Ok(Scenario::of_run(run)?)
 }
 
 /// Parses a hexadecimal or decimal seed.
-pub(crate) fn seed(text: &str) -> Result<u64, String> {
+pub fn seed(text: &str) -> Result<u64, String> {
     let parsed = match text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")) {
         Some(hexadecimal) => u64::from_str_radix(hexadecimal, 16),
         None => text.parse(),
@@ -296,7 +297,7 @@ pub(crate) fn seed(text: &str) -> Result<u64, String> {
 }
 
 /// Parses a range of seeds written as `A..B`, which excludes `B`.
-pub(crate) fn seeds(text: &str) -> Result<std::ops::Range<u64>, String> {
+pub fn seeds(text: &str) -> Result<std::ops::Range<u64>, String> {
     let (from, to) =
         text.split_once("..").ok_or_else(|| format!("invalid seed range `{text}`: expected A..B, where B is excluded"))?;
     let range = seed(from)?..seed(to)?;
@@ -315,17 +316,41 @@ fn setting(text: &str) -> Result<(String, String), String> {
 }
 
 /// Returns the records that match the argument of `--follow`.
-pub(crate) fn records(trace: &Trace, names: &Names, text: &str) -> Result<Vec<RecordId>, Problem> {
+pub fn records(trace: &Trace, names: &Names, text: &str) -> Result<Vec<RecordId>, Problem> {
     life::find(&trace.events, names, text).map_err(|error| Problem::new(format!("`--follow {text}`: {error}")))
 }
 
 /// Resolves a step number (`412` or `#412`) or a time (`1.284s`). A time resolves to the last key event whose displayed timestamp
 /// is no later than that time.
-pub(crate) fn step_of(trace: &Trace, text: &str) -> Result<Step, Problem> {
+pub fn step_of(trace: &Trace, text: &str) -> Result<Step, Problem> {
     find_step(trace, text, Event::is_beat).map_err(Problem::new)
 }
 
 /// Like [`step_of`], but a time selects the last event of any kind, because a disk's contents can also change between key events.
-pub(crate) fn exact_step_of(trace: &Trace, text: &str) -> Result<Step, Problem> {
+pub fn exact_step_of(trace: &Trace, text: &str) -> Result<Step, Problem> {
     find_step(trace, text, |_| true).map_err(Problem::new)
+}
+
+/// Reads and replays a session file.
+pub fn replay_session(path: &Path) -> Result<(SessionFile, Replay), Problem> {
+    let failed = |error| {
+        let message = format!("{}: {error}", path.display());
+        match error {
+            SessionError::OtherKind => Problem::with_help(message, "record a session by passing --session to `serve` or `test`"),
+            _ => Problem::new(message),
+        }
+    };
+    let session = SessionFile::read(path).map_err(failed)?;
+    let replay = session.replay().map_err(failed)?;
+    Ok((session, replay))
+}
+
+/// Returns a message that tells the user where the session was saved.
+pub fn saved_session(file: &Path, recorded: Recorded) -> String {
+    let file = output::shown(&file.display().to_string()).into_owned();
+    let part = match recorded {
+        Recorded::Whole => String::new(),
+        Recorded::Until(end) => format!(" (only up to {end}, because the full session is too long to replay)"),
+    };
+    format!("Saved the session to {file}{part}. Replay it with `tribunal replay`, or view it with `tribunal watch`.")
 }

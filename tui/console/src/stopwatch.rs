@@ -6,14 +6,14 @@ use std::time::Instant;
 
 use tribunal::time::Duration;
 
-pub(crate) struct Stopwatch(Instant);
+pub struct Stopwatch(Instant);
 
 impl Stopwatch {
-    pub(crate) fn start() -> Self {
+    pub fn start() -> Self {
         Self(Instant::now())
     }
 
-    pub(crate) fn elapsed(&self) -> Duration {
+    pub fn elapsed(&self) -> Duration {
         Duration(u64::try_from(self.0.elapsed().as_micros()).unwrap_or(u64::MAX))
     }
 }

@@ -3,11 +3,11 @@
 use serde_json::{Value, json};
 use tribunal::{FailureReason, Verdict};
 
-use super::output::{self, in_line};
-use super::problem::Problem;
+use crate::output::{self, in_line};
+use crate::problem::Problem;
 
 /// Returns the `verdict` object of every command's JSON output. Other programs depend on its keys.
-pub(crate) fn json(verdict: &Verdict) -> Value {
+pub fn json(verdict: &Verdict) -> Value {
     let reasons = |reasons: &[FailureReason]| -> Vec<Value> {
         let reason = |reason: &FailureReason| {
             json!({
@@ -33,7 +33,7 @@ pub(crate) fn json(verdict: &Verdict) -> Value {
 
 /// Returns the failures that a report must show before anything else. The report lists the violated checks further down, so the
 /// first of them comes first only if the exit status does not reveal it.
-pub(crate) fn leading_problems(verdict: &Verdict) -> impl Iterator<Item = String> {
+pub fn leading_problems(verdict: &Verdict) -> impl Iterator<Item = String> {
     let violation = verdict.failures.iter().find(|failure| failure.is_violated_check() && !failure.is_binding);
     let leading = violation.into_iter().chain(verdict.failures.iter().filter(|failure| !failure.is_violated_check()));
     leading.map(|failure| match failure.is_violated_check() {
@@ -43,12 +43,12 @@ pub(crate) fn leading_problems(verdict: &Verdict) -> impl Iterator<Item = String
     })
 }
 
-pub(crate) fn print_problems(verdict: &Verdict) -> Result<(), Problem> {
+pub fn print_problems(verdict: &Verdict) -> Result<(), Problem> {
     leading_problems(verdict).try_for_each(|problem| output::line(&format!("Problem: {problem}")))
 }
 
 /// Prints the warnings and the parts that were not tested.
-pub(crate) fn print_notes(verdict: &Verdict) -> Result<(), Problem> {
+pub fn print_notes(verdict: &Verdict) -> Result<(), Problem> {
     verdict.warnings.iter().try_for_each(|warning| output::line(&format!("warning: {}", in_line(warning))))?;
     verdict.not_tested.iter().try_for_each(|part| output::line(&format!("Not tested: {}", in_line(part))))
 }

@@ -6,18 +6,18 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
+use crate::learn::grade::first_seed;
+use crate::learn::receipt::{ENDING, Receipt, Receipts, field, is_name};
+use crate::learn::{Exercise, StudentAnswer, folder, rust};
 use tribunal::trial::explore::{Plan, explore};
-use tribunal_tui::learn::grade::first_seed;
-use tribunal_tui::learn::receipt::{ENDING, Receipt, Receipts, field, is_name};
-use tribunal_tui::learn::{Exercise, StudentAnswer, folder, rust};
+use tribunal_console::output;
+use tribunal_console::problem::{ExitVerdict, Problem};
 
-use super::course::graded;
-use crate::commands::problem::Problem;
-use crate::commands::{ExitVerdict, output};
+use crate::student::graded;
 
 /// Grades every submission file in a directory and prints one line per student. The exit status is 1 if an answer or a submission
 /// file cannot be read, or if a Rust answer cannot be graded because no compiler is available.
-pub(super) fn grade_all(folder: &Path, is_csv: bool) -> Result<ExitVerdict, Problem> {
+pub fn grade_all(folder: &Path, is_csv: bool) -> Result<ExitVerdict, Problem> {
     let unreadable = |error| Problem::new(output::shown(&format!("cannot read {}: {error}", folder.display())));
     let Receipts { found: files, left_out } = Receipts::find(folder).map_err(unreadable)?;
     if files.is_empty() {
@@ -183,7 +183,7 @@ fn reasons<'a>(exercises: &'a [Exercise], receipt: &Receipt) -> Vec<(&'a Exercis
 }
 
 /// Returns `name` if it is safe to use in a file name, or an error otherwise.
-pub(super) fn checked_name(name: &str) -> Result<&str, Problem> {
+pub fn checked_name(name: &str) -> Result<&str, Problem> {
     if is_name(name) {
         return Ok(name);
     }
@@ -192,11 +192,11 @@ pub(super) fn checked_name(name: &str) -> Result<&str, Problem> {
 }
 
 /// Writes a submission file. An existing file is overwritten only if it is also a submission file.
-pub(super) fn write(file: &Path, receipt: &Receipt) -> Result<(), Problem> {
+pub fn write(file: &Path, receipt: &Receipt) -> Result<(), Problem> {
     let is_ours = matches!(folder::read(file), Err(folder::UnreadableFile::Missing(_))) || Receipt::read(file).is_ok();
     if !is_ours {
         return Err(Problem::new(format!("{} already exists and is not a receipt; choose another name", file.display())));
     }
     let failed = |error| Problem::new(format!("cannot write {}: {error}", file.display()));
-    tribunal_tui::files::replace(file, &receipt.text()).map_err(failed)
+    tribunal_console::files::replace(file, &receipt.text()).map_err(failed)
 }

@@ -5,24 +5,24 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 use tribunal::record::digest;
+use tribunal_console::output;
+use tribunal_console::problem::{ExitVerdict, Problem};
 
-use tribunal_tui::learn::folder::{self, UnreadableFile};
-use tribunal_tui::learn::grade::{FIRST_SEED, Judged, first_seed};
-use tribunal_tui::learn::progress::{self, CourseProgress};
-use tribunal_tui::learn::receipt::{ENDING, Receipt};
-use tribunal_tui::learn::{Exercise, Report, RunSpec, StudentAnswer, grade, rust, shop, text};
+use crate::learn::folder::{self, UnreadableFile};
+use crate::learn::grade::{FIRST_SEED, Judged, first_seed};
+use crate::learn::progress::{self, CourseProgress};
+use crate::learn::receipt::{ENDING, Receipt};
+use crate::learn::{Exercise, Report, RunSpec, StudentAnswer, grade, rust, shop, text};
 
-use super::{Which, grading};
-use crate::commands::problem::Problem;
-use crate::commands::{ExitVerdict, output};
+use crate::grading;
 
 /// The maximum number of seeds to try when searching for a solution.
 const SEEDS_MAX: u64 = 500;
 
-pub(super) struct StudentCourse {
+pub struct StudentCourse {
     folder: PathBuf,
-    pub(super) exercises: Vec<Exercise>,
-    pub(super) progress: CourseProgress,
+    pub exercises: Vec<Exercise>,
+    pub progress: CourseProgress,
     /// The error from reading the progress file, if any. An unreadable progress file is never overwritten.
     unreadable: Option<UnreadableFile>,
 }
@@ -34,7 +34,7 @@ impl From<UnreadableFile> for Problem {
 }
 
 impl StudentCourse {
-    pub(super) fn open(folder: &Path) -> Self {
+    pub fn open(folder: &Path) -> Self {
         // Print paths as the student would type them: `06-durable.toml`, not `./06-durable.toml`.
         let folder = if folder == Path::new(".") { PathBuf::new() } else { folder.to_owned() };
         let (progress, unreadable) = match CourseProgress::read(&folder) {
@@ -50,14 +50,14 @@ impl StudentCourse {
     /// Returns the default exercise for commands that do not name one. The default is the exercise that the student selected. If
     /// that exercise is complete, the default is the next incomplete exercise. After the last exercise, the search continues from
     /// the first.
-    pub(super) fn upcoming(&self) -> Option<&Exercise> {
+    pub fn upcoming(&self) -> Option<&Exercise> {
         let chosen = self.exercises.iter().position(|exercise| self.progress.chosen() == Some(exercise.id)).unwrap_or(0);
         let from_chosen = self.exercises.iter().cycle().skip(chosen).take(self.exercises.len());
         from_chosen.into_iter().find(|exercise| !self.progress.is_passed(exercise.id))
     }
 
-    pub(super) fn exercise(&self, which: &Which) -> Result<Exercise, Problem> {
-        let found = match &which.exercise {
+    pub fn exercise(&self, name: Option<&str>) -> Result<Exercise, Problem> {
+        let found = match name {
             Some(name) if name == "shop" || name == shop::FILE => {
                 let mut pieces = self.exercises.iter().filter(|exercise| exercise.shop.is_some());
                 let last = pieces.clone().next_back();
@@ -81,7 +81,7 @@ impl StudentCourse {
     }
 
     /// Prints the task and creates the answer file.
-    pub(super) fn begin(&mut self, exercise: &Exercise, is_chosen: bool) -> Result<ExitVerdict, Problem> {
+    pub fn begin(&mut self, exercise: &Exercise, is_chosen: bool) -> Result<ExitVerdict, Problem> {
         let file = self.start(exercise)?;
         if is_chosen && self.progress.chosen() != Some(exercise.id) {
             self.progress.choose(exercise.id);
@@ -90,7 +90,7 @@ impl StudentCourse {
         self.print_task(exercise, &file).map(|()| ExitVerdict::Met)
     }
 
-    pub(super) fn print_task(&self, exercise: &Exercise, file: &Path) -> Result<(), Problem> {
+    pub fn print_task(&self, exercise: &Exercise, file: &Path) -> Result<(), Problem> {
         output::line(&text::task(exercise, &file.display().to_string()))?;
         if let Some(shop) = self.shop().filter(|_| exercise.shop.is_some()) {
             return output::line(&format!("\n{}", text::paragraphs(&shop, "", "").trim_end()));
@@ -105,7 +105,7 @@ impl StudentCourse {
     }
 
     /// Sets and saves the salt, which gives the student a personal range of seeds.
-    pub(super) fn set_salt(&mut self, salt: &str) -> Result<(), Problem> {
+    pub fn set_salt(&mut self, salt: &str) -> Result<(), Problem> {
         if self.progress.salt() == Some(salt) {
             return Ok(());
         }
@@ -115,7 +115,7 @@ impl StudentCourse {
     }
 
     /// Writes all of the student's answers to a single submission file (a receipt).
-    pub(super) fn receipt(&self, name: Option<&str>) -> Result<ExitVerdict, Problem> {
+    pub fn receipt(&self, name: Option<&str>) -> Result<ExitVerdict, Problem> {
         let name = grading::checked_name(name.or(self.progress.salt()).unwrap_or("answers"))?;
         let receipt = Receipt::of(&self.folder, &self.exercises, &self.progress);
         let file = self.folder.join(format!("{name}{ENDING}"));
@@ -128,13 +128,13 @@ impl StudentCourse {
     }
 
     /// Creates the answer file if it does not exist, and returns its path.
-    pub(super) fn start(&self, exercise: &Exercise) -> Result<PathBuf, Problem> {
+    pub fn start(&self, exercise: &Exercise) -> Result<PathBuf, Problem> {
         let file = self.folder.join(exercise.file());
         folder::start(&self.folder, exercise).map_err(|error| cannot_write(&file, &error))?;
         Ok(file)
     }
 
-    pub(super) fn check(&mut self, exercise: &Exercise, is_json: bool) -> Result<ExitVerdict, Problem> {
+    pub fn check(&mut self, exercise: &Exercise, is_json: bool) -> Result<ExitVerdict, Problem> {
         let file = self.start(exercise)?;
         let report = self.graded(exercise, &file, &folder::read(&file)?)?;
         if !is_json {
@@ -148,7 +148,7 @@ impl StudentCourse {
     }
 
     /// Returns a one-sentence summary of how the student's shop project performs, or `None` if `shop.toml` does not exist yet.
-    pub(super) fn shop(&self) -> Option<String> {
+    pub fn shop(&self) -> Option<String> {
         let file = self.folder.join(shop::FILE);
         let text = match folder::read(&file) {
             Ok(text) => text,
@@ -166,7 +166,7 @@ impl StudentCourse {
 
     /// Grades the contents of the student's file. If a failing run cannot be reproduced with a command, its trace is saved next to
     /// the file.
-    pub(super) fn graded(&self, exercise: &Exercise, file: &Path, text: &str) -> Result<Report, Problem> {
+    pub fn graded(&self, exercise: &Exercise, file: &Path, text: &str) -> Result<Report, Problem> {
         let report = graded(exercise, file, text, first_seed(self.progress.salt()));
         if !report.as_ref().is_ok_and(Report::is_passed)
             && let Some(earlier) = self.passed_earlier(exercise, file, text)
@@ -192,7 +192,7 @@ impl StudentCourse {
     }
 
     /// Prints the report and records the result in the student's progress.
-    pub(super) fn finish(&mut self, exercise: &Exercise, report: &Report) -> Result<ExitVerdict, Problem> {
+    pub fn finish(&mut self, exercise: &Exercise, report: &Report) -> Result<ExitVerdict, Problem> {
         output::line(&text::report(exercise, report))?;
         if !report.is_passed() {
             return self.miss(exercise).map(|()| ExitVerdict::NotMet);
@@ -216,7 +216,7 @@ impl StudentCourse {
     }
 
     /// Regrades the answers that have changed since they passed.
-    pub(super) fn look_again(&mut self) -> Result<(), Problem> {
+    pub fn look_again(&mut self) -> Result<(), Problem> {
         let mut is_told = false;
         for exercise in self.exercises.clone() {
             let is_passed = self.progress.is_passed(exercise.id);
@@ -249,7 +249,7 @@ impl StudentCourse {
         if self.progress.miss(exercise.id, &today()) { self.save() } else { Ok(()) }
     }
 
-    pub(super) fn hint(&mut self, exercise: &Exercise) -> Result<ExitVerdict, Problem> {
+    pub fn hint(&mut self, exercise: &Exercise) -> Result<ExitVerdict, Problem> {
         let seen = exercise.hints.len().min(self.progress.hints(exercise.id) + 1);
         if seen > self.progress.hints(exercise.id) {
             self.progress.set_hints(exercise.id, seen);
@@ -258,7 +258,7 @@ impl StudentCourse {
         output::print(&text::hints(exercise, seen))
     }
 
-    pub(super) fn solution(&self, exercise: &Exercise) -> Result<ExitVerdict, Problem> {
+    pub fn solution(&self, exercise: &Exercise) -> Result<ExitVerdict, Problem> {
         let left = exercise.hints.len().saturating_sub(self.progress.hints(exercise.id));
         if left > 0 && !self.progress.is_passed(exercise.id) {
             let hints = tribunal::event::counted(left, "more hint");
@@ -285,7 +285,7 @@ impl StudentCourse {
         }
     }
 
-    pub(super) fn reset(&mut self, exercise: &Exercise, is_sure: bool) -> Result<ExitVerdict, Problem> {
+    pub fn reset(&mut self, exercise: &Exercise, is_sure: bool) -> Result<ExitVerdict, Problem> {
         let file = self.folder.join(exercise.file());
         if !is_sure && !confirmed(exercise)? {
             output::line("Nothing was changed.")?;
@@ -341,7 +341,7 @@ fn confirmed(exercise: &Exercise) -> Result<bool, Problem> {
 }
 
 /// Grades the contents of a student's file.
-pub(super) fn graded(exercise: &Exercise, file: &Path, text: &str, first_seed: u64) -> Result<Report, Problem> {
+pub fn graded(exercise: &Exercise, file: &Path, text: &str, first_seed: u64) -> Result<Report, Problem> {
     if exercise.rust.is_some() && !rust::is_available() {
         let help = "install Rust from https://rustup.rs, or continue with the other exercises, which need only an editor";
         return Err(Problem::with_help(

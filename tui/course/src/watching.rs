@@ -5,18 +5,22 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use crate::learn::{Exercise, RunSpec, folder};
 use crossterm::event::{self, Event, KeyCode, KeyEventKind};
-use tribunal_tui::learn::{Exercise, RunSpec, folder};
+use tribunal_console::output;
+use tribunal_console::problem::{ExitVerdict, Problem};
 
-use super::course::StudentCourse;
-use crate::commands::problem::Problem;
-use crate::commands::watch::Watch;
-use crate::commands::{ExitVerdict, output};
+use crate::student::StudentCourse;
 
 /// The interval at which the answer file is polled for changes.
 const PAUSE: Duration = Duration::from_millis(250);
 
-pub(super) fn watch(course: &mut StudentCourse, exercise: &Exercise) -> Result<ExitVerdict, Problem> {
+/// Grades the answer until the program is interrupted. `open` shows a run in the terminal UI.
+pub fn watch(
+    course: &mut StudentCourse,
+    exercise: &Exercise,
+    open: impl Fn(&RunSpec) -> Result<(), Problem>,
+) -> Result<ExitVerdict, Problem> {
     if !std::io::stdin().is_terminal() || !std::io::stdout().is_terminal() {
         return course.check(exercise, false);
     }
@@ -49,7 +53,7 @@ pub(super) fn watch(course: &mut StudentCourse, exercise: &Exercise) -> Result<E
         before = now;
         if is_entered()? {
             match &shown {
-                Some(run) => signals.left_to(|| Watch::of_run(run).execute().map(drop))?,
+                Some(run) => signals.left_to(|| open(run))?,
                 None => output::line("There is no run to open for this result.")?,
             }
         }

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use crate::prompt::Completer;
 use rustyline::completion;
 use rustyline::config::Configurer as _;
 use rustyline::error::ReadlineError;
@@ -10,7 +11,6 @@ use rustyline::hint::Hinter;
 use rustyline::history::FileHistory;
 use rustyline::validate::Validator;
 use rustyline::{CompletionType, Context, Editor, Helper};
-use tribunal_tui::prompt::Completer;
 
 /// Adapts the shell's completer to rustyline.
 #[derive(Default)]
@@ -35,12 +35,12 @@ impl Helper for LineHelper {}
 /// The maximum number of lines in the history.
 const HISTORY_MAX: usize = 1_000;
 
-pub(in crate::commands) struct LineEditor {
+pub struct LineEditor {
     editor: Editor<LineHelper, FileHistory>,
     history: Option<PathBuf>,
 }
 
-pub(in crate::commands) enum Edited {
+pub enum Edited {
     /// One typed line, or several pasted lines.
     Line(String),
     /// The user pressed Ctrl-C.
@@ -50,7 +50,7 @@ pub(in crate::commands) enum Edited {
 }
 
 impl LineEditor {
-    pub(in crate::commands) fn open() -> rustyline::Result<Self> {
+    pub fn open() -> rustyline::Result<Self> {
         let mut editor = Editor::with_config(rustyline::Config::default())?;
         editor.set_completion_type(CompletionType::List);
         editor.set_max_history_size(HISTORY_MAX)?;
@@ -60,7 +60,7 @@ impl LineEditor {
         Ok(Self { editor, history })
     }
 
-    pub(in crate::commands) fn read(&mut self, prompt: &str, completer: Completer) -> rustyline::Result<Edited> {
+    pub fn read(&mut self, prompt: &str, completer: Completer) -> rustyline::Result<Edited> {
         self.editor.set_helper(Some(LineHelper(completer)));
         match self.editor.readline(prompt) {
             Ok(line) => {

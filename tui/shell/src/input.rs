@@ -3,19 +3,20 @@
 use std::collections::VecDeque;
 use std::io::{BufRead as _, IsTerminal as _, Read as _, StdinLock};
 
-use tribunal_tui::prompt::PromptSession;
+use tribunal_console::problem::Problem;
 
-use super::super::problem::Problem;
-use super::edit::{Edited, LineEditor};
+use crate::prompt::PromptSession;
+
+use crate::edit::{Edited, LineEditor};
 
 /// The maximum length of a line, in bytes. The limit equals the maximum size of a scenario file, because a session could not be
 /// saved if it produced a larger record.
-pub(super) const LINE_MAX: u64 = 16 << 20;
+pub const LINE_MAX: u64 = 16 << 20;
 /// The maximum number of bytes to skip in an overlong line. Beyond this limit, the input is treated as binary data, such as a disk
 /// image.
 const SKIP_MAX: u64 = 1 << 30;
 
-pub(super) enum ShellInput {
+pub enum ShellInput {
     Terminal {
         editor: Box<LineEditor>,
         /// The remaining lines of a paste.
@@ -25,13 +26,13 @@ pub(super) enum ShellInput {
 }
 
 /// A reader for lines from a pipe or a file.
-pub(in crate::commands) struct PipedLines {
+pub struct PipedLines {
     pipe: StdinLock<'static>,
     has_started: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::commands) enum NextLine {
+pub enum NextLine {
     /// A line of input, without its line ending.
     Line(String),
     /// The line contains invalid UTF-8 at this zero-based byte offset.
@@ -44,7 +45,7 @@ pub(in crate::commands) enum NextLine {
 }
 
 impl ShellInput {
-    pub(super) fn open() -> Result<Self, Problem> {
+    pub fn open() -> Result<Self, Problem> {
         if !std::io::stdin().is_terminal() || !std::io::stdout().is_terminal() {
             return Ok(Self::Pipe(PipedLines::open()));
         }
@@ -52,17 +53,17 @@ impl ShellInput {
         Ok(Self::Terminal { editor: Box::new(editor), pasted: VecDeque::new() })
     }
 
-    pub(super) fn is_terminal(&self) -> bool {
+    pub fn is_terminal(&self) -> bool {
         matches!(self, Self::Terminal { .. })
     }
 
     /// Returns whether the next line has yet to be typed or pasted by the user.
-    pub(super) fn waits_for_user(&self) -> bool {
+    pub fn waits_for_user(&self) -> bool {
         matches!(self, Self::Terminal { pasted, .. } if pasted.is_empty())
     }
 
     /// Reads the next line. Returns an error if the input cannot be read or is not text.
-    pub(super) fn read(&mut self, session: &PromptSession) -> Result<NextLine, Problem> {
+    pub fn read(&mut self, session: &PromptSession) -> Result<NextLine, Problem> {
         match self {
             Self::Pipe(lines) => lines.read(),
             Self::Terminal { editor, pasted } => {
@@ -81,12 +82,12 @@ impl ShellInput {
 }
 
 impl PipedLines {
-    pub(in crate::commands) fn open() -> Self {
+    pub fn open() -> Self {
         Self { pipe: std::io::stdin().lock(), has_started: false }
     }
 
     /// Reads the next line. Returns an error if the input cannot be read or is not text.
-    pub(in crate::commands) fn read(&mut self) -> Result<NextLine, Problem> {
+    pub fn read(&mut self) -> Result<NextLine, Problem> {
         let Self { pipe, has_started } = self;
         let mut bytes = Vec::new();
         pipe.take(LINE_MAX + 1).read_until(b'\n', &mut bytes)?;
@@ -107,7 +108,7 @@ impl PipedLines {
 
 impl NextLine {
     /// Returns the error message for a line that is not valid UTF-8 or is too long.
-    pub(in crate::commands) fn refusal(&self) -> String {
+    pub fn refusal(&self) -> String {
         match self {
             Self::NotText(byte) => format!("this line is not UTF-8 text: byte {byte} is invalid"),
             _ => format!("this line is longer than {} MiB", LINE_MAX >> 20),

@@ -1,8 +1,5 @@
 //! `tribunal book` prints a page of the book as plain text, lists the pages or opens them in a browser.
 
-mod examples;
-mod text;
-
 use std::io::{IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -10,12 +7,11 @@ use std::process::{Command, Stdio};
 use clap::Args;
 use tribunal::book::{self, Entry, PAGES};
 use tribunal::config::nearest;
-use tribunal_tui::files::{self, quoted};
-use tribunal_tui::site;
-use tribunal_tui::stories::DOOR;
-
-use super::problem::Problem;
-use super::{ExitVerdict, output};
+use tribunal_console::files::{self, quoted};
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::stories::DOOR;
+use tribunal_console::{examples, output};
+use tribunal_site::{plain, site};
 
 /// Print a chapter of the book, list the chapters or open the book in a browser.
 #[derive(Args, Debug)]
@@ -56,7 +52,7 @@ impl Book {
                 output::print(&format!("Wrote the book to {}", folder.join(first).display()))
             }
             (None, _) if self.open => super::open::book(&format!("{first}{anchor}")),
-            (None, Some((_, page))) => show(&text::plain(page)),
+            (None, Some((_, page))) => show(&plain::plain(page)),
             (None, None) => show(&contents()),
         }
     }

@@ -7,10 +7,8 @@ use tribunal::Verdict;
 use tribunal::event::counted;
 use tribunal::history::JudgeOptions;
 use tribunal::live::replay::is_session_file;
-
-use super::problem::Problem;
-use super::source;
-use super::{ExitVerdict, history, json, output, replay, verdict};
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::{history, json, output, source, verdict};
 
 /// Check a saved trace or a history from Jepsen's Kafka tests.
 #[derive(Args, Debug)]
@@ -38,7 +36,7 @@ impl CheckTrace {
             ));
         }
         let (trace, divergence) = if is_session_file(&self.trace) {
-            let (session, replay) = replay::run(&self.trace)?;
+            let (session, replay) = source::replay_session(&self.trace)?;
             (replay.trace, replay.difference.map(|step| (step, session.recorded_events())))
         } else {
             (source::read_trace(&self.trace)?, None)

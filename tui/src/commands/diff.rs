@@ -5,10 +5,8 @@ use std::path::PathBuf;
 use clap::Args;
 use tribunal::event::Event;
 use tribunal::trace::{Trace, diff, line::line};
-
-use super::problem::Problem;
-use super::source;
-use super::{ExitVerdict, output};
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::{output, source};
 
 /// Print the first event at which two traces differ.
 #[derive(Args, Debug)]

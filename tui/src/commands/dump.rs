@@ -13,11 +13,10 @@ use tribunal::sim::disk::SimDisk;
 use tribunal::sim::world::World;
 use tribunal::time::Instant;
 use tribunal::trace::Names;
-use tribunal_tui::dump as print;
-
-use super::problem::Problem;
-use super::source::{self, RecordedRun, ScenarioOptions};
-use super::{ExitVerdict, output};
+use tribunal_console::output;
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::source::{self, RecordedRun, ScenarioOptions};
+use tribunal_shell::dump as print;
 
 /// Print the segments, batches, indexes and checkpoints on a server's disk at a given step.
 #[derive(Args, Debug)]

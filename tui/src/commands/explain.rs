@@ -1,18 +1,18 @@
 //! `tribunal explain` prints the causal chain of a step or the history of a record. The output is computed from the trace.
 
 use clap::Args;
+use tribunal::check::CheckResult;
 use tribunal::check::group_failure::GroupFailure;
-use tribunal::check::{CheckResult, Checks};
 use tribunal::event::{ClientFact, Event, Fact, TransactionCall, TransactionFact};
 use tribunal::ids::Step;
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::life;
 use tribunal::trace::{Trace, cause, line::line};
 use tribunal::trial::explore::Plan;
-
-use super::problem::Problem;
-use super::source::{self, RecordedRun, ScenarioOptions};
-use super::{ExitVerdict, doom, output};
+use tribunal_console::doom::evaluate;
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::source::{self, RecordedRun, ScenarioOptions};
+use tribunal_console::{doom, output};
 
 /// Print the causal chain of a step with source locations, or the history of a record.
 #[derive(Args, Debug)]
@@ -116,15 +116,6 @@ impl Explain {
         }
         Ok(ExitVerdict::Met)
     }
-}
-
-/// Evaluates all checks on the recorded events.
-pub(super) fn evaluate(recorded: &RecordedRun) -> Vec<CheckResult> {
-    let RecordedRun { scenario, trace, .. } = recorded;
-    let seed = trace.run().map_or(scenario.seed, |run| run.seed);
-    let mut checks = Checks::new(scenario.drawn(seed).promises());
-    trace.events.iter().for_each(|event| checks.observe(event));
-    checks.finish()
 }
 
 /// Returns the step of the transaction timeout that caused a transactional call to fail. No message links the two events, because

@@ -3,11 +3,6 @@
 //! `report` formats the results as text. `results` formats them as JSON, including the lines of the files that `tribunal merge`
 //! combines. `file` writes and resumes those files, and `combined` adds up their lines.
 
-pub(crate) mod combined;
-pub(crate) mod file;
-pub(crate) mod report;
-pub(crate) mod results;
-
 use std::collections::BTreeMap;
 use std::io::{IsTerminal as _, Write as _};
 use std::ops::ControlFlow;
@@ -23,15 +18,14 @@ use tribunal::event::counted;
 use tribunal::scenario::Scenario;
 use tribunal::trial::batch::Failure;
 use tribunal::trial::explore::{Plan, Shard};
-use tribunal_tui::files::{CommandPaths, OutputKind, quoted, replace};
-
-use self::file::ResultsFile;
-use self::report::{Repeat, Report, print_verdict};
-use self::results::{Head, of_batch, of_failure};
-use super::problem::Problem;
-use super::source::{Changes, find, seeds};
-use super::stopwatch::Stopwatch;
-use super::{ExitVerdict, output};
+use tribunal_console::files::{CommandPaths, OutputKind, quoted, replace};
+use tribunal_console::output;
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::search::file::ResultsFile;
+use tribunal_console::search::report::{Repeat, Report, print_verdict};
+use tribunal_console::search::results::{Head, of_batch, of_failure};
+use tribunal_console::source::{Changes, find, seeds};
+use tribunal_console::stopwatch::Stopwatch;
 
 /// The number of seeds in an open-ended search. No search ever reaches this limit.
 const SEEDS_MAX: u64 = 1 << 40;

@@ -9,14 +9,14 @@ use clap::{Args, ValueEnum};
 use ratatui_core::layout::{Position, Rect, Size};
 use tribunal::ids::{Offset, Step};
 use tribunal::time::{Duration, Instant};
-use tribunal_tui::export::{Format, Shot, cast, moving, perfetto, time_of};
-use tribunal_tui::files::{self, CommandPaths, OutputKind};
-use tribunal_tui::scene::{FlowRun, Focus, NoScene, Scene, SceneForm, Wanted};
-use tribunal_tui::screen::{self, Look, Model, ViewKind};
+use tribunal_console::files::{self, CommandPaths, OutputKind};
+use tribunal_console::perfetto::perfetto;
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::source::{self, ScenarioOptions};
+use tribunal_screen::export::{Format, Shot, cast, moving, time_of};
+use tribunal_screen::screen::{self, Look, Model, ViewKind};
+use tribunal_site::scene::{FlowRun, Focus, NoScene, Scene, SceneForm, Wanted};
 
-use super::ExitVerdict;
-use super::problem::Problem;
-use super::source::{self, ScenarioOptions};
 use super::watch::{self, ColourChoice, ViewChoice};
 
 /// The maximum number of frames in a recording. A longer recording would play for hours.

@@ -9,7 +9,7 @@ A run is determined by its scenario and its seed, so every failure can be replay
 
 /// The sections of the help text, each with a heading and the names and summaries of its commands. A command's full help comes from
 /// the doc comment of its type.
-const TASKS: [(&str, &[(&str, &str)]); 6] = [
+const TASKS: [(&str, &[(&str, &str)]); 7] = [
     (
         "Learn Kafka",
         &[
@@ -60,6 +60,7 @@ const TASKS: [(&str, &[(&str, &str)]); 6] = [
             ("verify", "Verify that a scenario runs deterministically"),
         ],
     ),
+    ("Set up", &[("completions", "Print the completion script for a shell")]),
 ];
 
 /// Replaces clap's flat list of commands with a list for each task.
@@ -68,7 +69,7 @@ pub(super) fn grouped(program: Command) -> Command {
     for (task, summaries) in TASKS {
         commands += &format!("{task}:\n");
         for (name, summary) in summaries {
-            commands += &format!("  {name:<8} {summary}\n");
+            commands += &format!("  {name:<11} {summary}\n");
         }
         commands.push('\n');
     }

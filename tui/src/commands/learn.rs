@@ -1,17 +1,13 @@
 //! `tribunal learn`: the course exercises, which are graded by running simulations.
 
-mod course;
-mod grading;
-mod watching;
-
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use tribunal_tui::learn::text;
-
-use super::problem::Problem;
-use super::{ExitVerdict, output};
-use course::StudentCourse;
+use tribunal_console::output;
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_course::learn::text;
+use tribunal_course::student::StudentCourse;
+use tribunal_course::{grading, watching};
 
 /// Work through the course's graded exercises. Without a subcommand, list the exercises and your progress.
 #[derive(Args, Debug)]
@@ -95,27 +91,27 @@ impl Learn {
                 if which.exercise.is_none() && course.upcoming().is_none() {
                     return output::print("You have passed all exercises.");
                 }
-                let exercise = course.exercise(which)?;
+                let exercise = course.exercise(which.exercise.as_deref())?;
                 course.begin(&exercise, which.exercise.is_some())
             }
             Some(LearnAction::Check { which, json }) => {
-                let exercise = course.exercise(which)?;
+                let exercise = course.exercise(which.exercise.as_deref())?;
                 course.check(&exercise, *json)
             }
             Some(LearnAction::Watch(which)) => {
-                let exercise = course.exercise(which)?;
-                watching::watch(&mut course, &exercise)
+                let exercise = course.exercise(which.exercise.as_deref())?;
+                watching::watch(&mut course, &exercise, |run| super::watch::Watch::of_run(run).execute().map(drop))
             }
             Some(LearnAction::Hint(which)) => {
-                let exercise = course.exercise(which)?;
+                let exercise = course.exercise(which.exercise.as_deref())?;
                 course.hint(&exercise)
             }
             Some(LearnAction::Solution(which)) => {
-                let exercise = course.exercise(which)?;
+                let exercise = course.exercise(which.exercise.as_deref())?;
                 course.solution(&exercise)
             }
             Some(LearnAction::Reset { which, yes }) => {
-                let exercise = course.exercise(which)?;
+                let exercise = course.exercise(which.exercise.as_deref())?;
                 course.reset(&exercise, *yes)
             }
             Some(LearnAction::Receipt { name }) => {

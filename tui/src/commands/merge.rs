@@ -1,21 +1,18 @@
 //! `tribunal merge` combines the results of searches that ran separately.
 
-mod missing;
-
 use std::path::PathBuf;
 
 use clap::Args;
 use serde_json::json;
 use tribunal::Verdict;
 use tribunal::event::counted;
-
-use super::explore::combined::CombinedRuns;
-use super::explore::file::{ReadResults, read};
-use super::explore::report::{Report, print_verdict};
-use super::explore::results::{of_batch, of_failure};
-use super::problem::Problem;
-use super::{ExitVerdict, output};
-use missing::missing_runs;
+use tribunal_console::output;
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::search::combined::CombinedRuns;
+use tribunal_console::search::file::{ReadResults, read};
+use tribunal_console::search::missing::missing_runs;
+use tribunal_console::search::report::{Report, print_verdict};
+use tribunal_console::search::results::{of_batch, of_failure};
 
 /// Combine the files written by `explore --results` on one or more machines, and report each kind of failure and any missing shards
 /// or seeds.

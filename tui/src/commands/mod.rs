@@ -1,43 +1,32 @@
-//! The command-line interface, with one module for each command and several shared modules.
+//! The command-line interface, with one module for each command.
 
 mod book;
 mod check;
 mod diff;
-mod distances;
-mod doom;
 mod dump;
 mod explain;
 mod explore;
 mod export;
 mod help;
-mod history;
-mod json;
 mod learn;
 mod merge;
 mod museum;
 mod open;
-mod output;
-mod pair;
-mod problem;
 mod replay;
 mod run;
 mod serve;
 mod shell;
 mod shrink;
-mod source;
-mod stopwatch;
 mod stories;
-mod test;
-mod verdict;
 mod verify;
 mod watch;
 
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
-use tribunal::{Verdict, VerdictStatus};
-
-use problem::Problem;
+use tribunal_console::output;
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_shell::test;
 
 #[derive(Parser, Debug)]
 #[command(name = "tribunal", version, after_help = stories::ways_in())]
@@ -69,20 +58,10 @@ enum ProgramCommand {
     Learn(learn::Learn),
     /// Print the JSON Schema of the scenario format
     Schema,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ExitVerdict {
-    /// Exit status 0.
-    Met,
-    /// Exit status 1.
-    NotMet,
-}
-
-impl From<&Verdict> for ExitVerdict {
-    fn from(verdict: &Verdict) -> Self {
-        if verdict.status() == VerdictStatus::Failed { Self::NotMet } else { Self::Met }
-    }
+    /// Print the completion script for a shell, as in `source <(tribunal completions bash)`
+    Completions {
+        shell: clap_complete::Shell,
+    },
 }
 
 /// The exit status that a shell reports for a process that was killed by SIGPIPE.
@@ -103,9 +82,14 @@ enum OnClosedPipe {
 impl ProgramCommand {
     fn on_closed_pipe(&self) -> OnClosedPipe {
         match self {
-            Self::Watch(_) | Self::Open(_) | Self::Explain(_) | Self::Export(_) | Self::Dump(_) | Self::Book(_) | Self::Schema => {
-                OnClosedPipe::Succeed
-            }
+            Self::Watch(_)
+            | Self::Open(_)
+            | Self::Explain(_)
+            | Self::Export(_)
+            | Self::Dump(_)
+            | Self::Book(_)
+            | Self::Schema
+            | Self::Completions { .. } => OnClosedPipe::Succeed,
             Self::Run(_)
             | Self::Explore(_)
             | Self::Merge(_)
@@ -157,6 +141,11 @@ pub(crate) fn run() -> ExitCode {
         Some(ProgramCommand::Book(command)) => command.execute(),
         Some(ProgramCommand::Learn(command)) => command.execute(),
         Some(ProgramCommand::Schema) => output::print(&tribunal::scenario::schema()),
+        Some(ProgramCommand::Completions { shell }) => {
+            let mut script = Vec::new();
+            clap_complete::generate(shell, &mut Arguments::command(), "tribunal", &mut script);
+            output::print(&String::from_utf8_lossy(&script))
+        }
     };
     match result {
         Ok(ExitVerdict::Met) => ExitCode::SUCCESS,

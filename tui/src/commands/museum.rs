@@ -3,22 +3,18 @@
 //!
 //! `--seeds` repeats each run with many seeds and random latencies, to show that a fix does not work only by chance.
 
-mod detail;
-mod exhibit;
-
 use std::ops::Range;
 
 use clap::Args;
 use serde_json::json;
 use tribunal::config::nearest;
 use tribunal::scenario::MUSEUM;
-use tribunal_tui::panes::put::wrapped;
-
-use exhibit::{Exhibit, ShownRule};
-
-use super::problem::Problem;
-use super::source::{kind_word, seeds};
-use super::{ExitVerdict, output};
+use tribunal_console::museum::exhibit::{Exhibit, ShownRule};
+use tribunal_console::museum::{WIDTH, detail};
+use tribunal_console::output;
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::source::{kind_word, seeds};
+use tribunal_console::text::wrapped;
 
 /// Reproduce well-known Kafka failures, with and without their fixes.
 #[derive(Args, Debug)]
@@ -32,9 +28,6 @@ pub(crate) struct Museum {
     #[arg(long)]
     json: bool,
 }
-
-/// The width of the text, in columns.
-const WIDTH: i32 = 100;
 
 impl Museum {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {

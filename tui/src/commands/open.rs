@@ -15,17 +15,18 @@ use std::time::Duration;
 use clap::Args;
 use tiny_http::{Header, Method, Request, Response, Server};
 use tribunal::scenario::embedded;
-use tribunal_tui::page::Page;
-use tribunal_tui::page::link::FrameLink;
-use tribunal_tui::page::picture::{self as moving, PICTURE, PictureRequest};
-use tribunal_tui::screen::ViewKind;
-use tribunal_tui::site;
+use tribunal_console::output;
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::source::{self, Changes, ScenarioOptions};
+use tribunal_console::stopwatch::Stopwatch;
+use tribunal_screen::screen::ViewKind;
+use tribunal_site::page::Page;
+use tribunal_site::page::link::FrameLink;
+use tribunal_site::page::picture as moving;
+use tribunal_site::page::picture::{PICTURE, PictureRequest};
+use tribunal_site::site;
 
-use super::problem::Problem;
-use super::source::{self, Changes, ScenarioOptions};
-use super::stopwatch::Stopwatch;
 use super::watch::FrameOptions;
-use super::{ExitVerdict, output};
 
 /// The number of minutes without a request after which the server exits. An open page sends a request at least once a minute.
 const IDLE_MINUTES: u64 = 5;
@@ -230,7 +231,7 @@ struct Site<'a> {
 /// Returns the page's HTML. `public` is the URL at which the page is publicly hosted, if any.
 fn html(public: Option<&str>) -> String {
     let own = "name=\"public-address\" content=\"";
-    moving::with_first_picture(&include_str!("../../page/index.html").replace(own, &format!("{own}{}", public.unwrap_or_default())))
+    moving::with_first_picture(&tribunal_site::INDEX.replace(own, &format!("{own}{}", public.unwrap_or_default())))
 }
 
 fn answer(request: &mut Request, site: &Site<'_>, ask: impl FnOnce(&str, &str) -> Option<String>) -> Answer {
@@ -257,10 +258,9 @@ fn answer(request: &mut Request, site: &Site<'_>, ask: impl FnOnce(&str, &str) -
             }
         }
         (Method::Get, "/", _) => file("text/html", &site.html),
-        (Method::Get, "/course.js", _) => file("text/javascript", include_str!("../../page/course.js")),
-        (Method::Get, "/picture.js", _) => file("text/javascript", include_str!("../../page/picture.js")),
-        (Method::Get, "/page.js", _) => file("text/javascript", include_str!("../../page/page.js")),
-        (Method::Get, "/page.css", _) => file("text/css", include_str!("../../page/page.css")),
+        (Method::Get, path, _) if let Some((_, kind, text)) = tribunal_site::ASSETS.iter().find(|(own, ..)| *own == path) => {
+            file(kind, text)
+        }
         (Method::Post, _, Some(_)) if !is_own => plain(403, "Cross-origin requests for runs are not allowed."),
         (Method::Post, _, Some(tab)) => {
             let mut text = Vec::new();

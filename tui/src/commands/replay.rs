@@ -1,17 +1,15 @@
 //! `tribunal replay` reruns a recorded session without its applications and compares the events with the recording.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
 use tribunal::Verdict;
-use tribunal::live::Recorded;
-use tribunal::live::replay::{self, SessionError, SessionFile};
+use tribunal::live::replay;
 use tribunal::trace::PROGRAM;
 use tribunal::trace::line::line;
-use tribunal_tui::files::{CommandPaths, OutputKind};
-
-use super::problem::Problem;
-use super::{ExitVerdict, output, source, verdict};
+use tribunal_console::files::{CommandPaths, OutputKind};
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::{output, source, verdict};
 
 /// Replay a session of `serve` or `test` without its applications. The exit status is 0 if every event matches the recording.
 #[derive(Args, Debug)]
@@ -26,7 +24,7 @@ pub(crate) struct ReplaySession {
 impl ReplaySession {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         CommandPaths::reading([&self.session]).writing("--trace", &self.trace, OutputKind::Recording)?;
-        let (session, replay::Replay { trace, difference }) = run(&self.session)?;
+        let (session, replay::Replay { trace, difference }) = source::replay_session(&self.session)?;
         if let Some(file) = &self.trace {
             trace.write(file).map_err(|error| Problem::new(error.to_string()))?;
         }
@@ -49,28 +47,4 @@ impl ReplaySession {
         output::line(&format!("{}.", verdict.conclusion()))?;
         Ok((&verdict).into())
     }
-}
-
-/// Reads and replays a session file.
-pub(crate) fn run(path: &Path) -> Result<(SessionFile, replay::Replay), Problem> {
-    let failed = |error| {
-        let message = format!("{}: {error}", path.display());
-        match error {
-            SessionError::OtherKind => Problem::with_help(message, "record a session by passing --session to `serve` or `test`"),
-            _ => Problem::new(message),
-        }
-    };
-    let session = SessionFile::read(path).map_err(failed)?;
-    let replay = session.replay().map_err(failed)?;
-    Ok((session, replay))
-}
-
-/// Returns a message that tells the user where the session was saved.
-pub(crate) fn recorded(file: &Path, recorded: Recorded) -> String {
-    let file = output::shown(&file.display().to_string()).into_owned();
-    let part = match recorded {
-        Recorded::Whole => String::new(),
-        Recorded::Until(end) => format!(" (only up to {end}, because the full session is too long to replay)"),
-    };
-    format!("Saved the session to {file}{part}. Replay it with `tribunal replay`, or view it with `tribunal watch`.")
 }

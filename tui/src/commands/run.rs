@@ -1,9 +1,5 @@
 //! `tribunal run` runs a scenario and reports what happened.
 
-mod outputs;
-mod printer;
-mod report;
-
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
@@ -13,15 +9,15 @@ use tribunal::sim::report::FaultEffect;
 use tribunal::time::Duration;
 use tribunal::trace::metrics;
 use tribunal::trial::{Outcome, Trial};
-use tribunal_tui::files;
-
-use super::distances::DistanceCosts;
-use super::problem::Problem;
-use super::source::ScenarioOptions;
-use super::stopwatch::Stopwatch;
-use super::{ExitVerdict, history, json, output};
-use printer::Printer;
-use report::{Events, Report};
+use tribunal_console::files::{self, CommandPaths, OutputKind};
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::run::distances::DistanceCosts;
+use tribunal_console::run::printer::Printer;
+use tribunal_console::run::report::{Events, Report};
+use tribunal_console::source::ScenarioOptions;
+use tribunal_console::stopwatch::Stopwatch;
+use tribunal_console::{history, json, output};
+use tribunal_shell::pair::file_of;
 
 /// Run a scenario and report what happened.
 #[derive(Args, Clone, Debug)]
@@ -161,6 +157,29 @@ impl Run {
             Some(trace) if self.long => report.print_long(trace, Events::Summarized),
             Some(trace) => report.print_short(trace, self.checks),
         }
+    }
+
+    /// Checks the output paths of the run and, with `--rules`, of each alternative.
+    fn check_paths(&self, scenario: &Scenario) -> Result<(), Problem> {
+        let alternatives = (0..scenario.rules.len()).filter(|_| self.rules).map(|index| self.for_alternative(index));
+        let mut paths = CommandPaths::reading([&self.options.scenario]);
+        for run in [self.clone()].into_iter().chain(alternatives) {
+            paths = paths
+                .writing("--trace", &run.trace, OutputKind::Recording)?
+                .writing("--metrics", &run.metrics, OutputKind::Text)?
+                .writing("--history", &run.history, OutputKind::Text)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the options for the alternative with the zero-based `index`. Each alternative has separate output files, so the
+    /// first alternative writes `run-1.trace` for `--trace run.trace`. Devices and pipes are shared.
+    fn for_alternative(&self, index: usize) -> Self {
+        let numbered = |file: &Option<PathBuf>| match file {
+            Some(file) if file.is_file() || !file.exists() => Some(file_of(file, &(index + 1).to_string())),
+            other => other.clone(),
+        };
+        Self { trace: numbered(&self.trace), metrics: numbered(&self.metrics), history: numbered(&self.history), ..self.clone() }
     }
 }
 

@@ -3,14 +3,6 @@
 //! The cluster runs on the main thread. A separate thread reads the shell commands, because reading blocks. With two clusters, each
 //! cluster has a dedicated thread (see `two`).
 
-mod console;
-mod control;
-mod lines;
-mod routing;
-pub(super) mod security;
-mod two;
-
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,21 +11,20 @@ use clap::Args;
 use tribunal::live::{ClusterText, Live};
 use tribunal::scenario::Scenario;
 use tribunal::time::Timestamp;
-use tribunal_serve::limits::HOST_KEYS;
-use tribunal_serve::security::{ControlToken, MECHANISMS_KEY};
+use tribunal_console::files::{CommandPaths, OutputKind};
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::{output, source};
+use tribunal_serve::security::ControlToken;
 use tribunal_serve::{AddressError, Advertised, Caller, Listen, OpenError, Opened};
-use tribunal_tui::files::{CommandPaths, OutputKind};
-use tribunal_tui::prompt::{AfterLine, PromptSession};
-
-use super::pair::thread::{LineEnd, start_both};
-use super::pair::{self, ClusterAddress};
-use super::problem::Problem;
-use super::{ExitVerdict, output, replay, source};
-use console::Console;
-use control::Control;
-use lines::{ConsoleLine, ConsoleLines};
-use security::SecurityOptions;
-use two::TwoClusters;
+use tribunal_shell::pair::thread::{LineEnd, start_both};
+use tribunal_shell::pair::{self, ClusterAddress};
+use tribunal_shell::prompt::{AfterLine, PromptSession};
+use tribunal_shell::served::console::Console;
+use tribunal_shell::served::control::Control;
+use tribunal_shell::served::lines::{ConsoleLine, ConsoleLines};
+use tribunal_shell::served::security::SecurityOptions;
+use tribunal_shell::served::two::TwoClusters;
+use tribunal_shell::served::{print_notes, print_refusals, security, without_effect};
 
 /// Start a simulated cluster that Kafka clients can connect to, and crash, partition or pause its brokers while the clients run.
 ///
@@ -261,28 +252,8 @@ impl Serve {
 /// Finishes the `--session` file and prints where it was saved.
 fn finish_recording(session: &mut PromptSession, file: Option<&Path>) -> Result<(), Problem> {
     match (file, session.finish_recording()) {
-        (Some(file), Some(recorded)) => output::line(&replay::recorded(file, recorded.map_err(Problem::new)?)),
+        (Some(file), Some(recorded)) => output::line(&source::saved_session(file, recorded.map_err(Problem::new)?)),
         _ => Ok(()),
-    }
-}
-
-/// Prints the pending notes. With two clusters, `label` identifies the cluster.
-fn print_notes(caller: &Caller, label: &str) -> Result<(), Problem> {
-    caller.take_notes().iter().try_for_each(|note| output::line(&format!("{label}note: {}", output::in_line(note))))
-}
-
-/// Returns the scenario's configuration keys that have no effect on external clients.
-pub(super) fn without_effect(scenario: &Scenario) -> impl Iterator<Item = &String> {
-    // The scenario's clients are not started, so their configuration keys are irrelevant.
-    let is_of_client = |key: &str| key.starts_with("producer.") || key.starts_with("consumer.");
-    scenario.no_effect.iter().filter(move |key| !HOST_KEYS.contains(&key.as_str()) && *key != MECHANISMS_KEY && !is_of_client(key))
-}
-
-/// Prints the rejected client requests to standard error, because the clients' own error messages rarely explain the rejection.
-pub(super) fn print_refusals(caller: &Caller) {
-    for refusal in caller.take_refusals() {
-        // The cluster keeps running even if standard error is closed.
-        let _ = writeln!(std::io::stderr(), "{}", output::shown(&refusal.replace('\n', " ")));
     }
 }
 

@@ -1,16 +1,12 @@
-//! `tribunal shell` runs the shell ([`tribunal_tui::prompt`]) on a terminal or with input from a pipe.
+//! `tribunal shell` runs the shell ([`tribunal_shell::prompt`]) on a terminal or with input from a pipe.
 //!
 //! `input` reads the lines, and `edit` contains the line editor for terminals. Piped lines are not echoed.
 
-pub(super) mod edit;
-pub(super) mod input;
-
 use clap::Args;
-use tribunal_tui::prompt::{AfterLine, PromptSession};
-
-use super::problem::Problem;
-use super::{ExitVerdict, output, source};
-use input::{NextLine, ShellInput};
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::{output, source};
+use tribunal_shell::input::{NextLine, ShellInput};
+use tribunal_shell::prompt::{AfterLine, PromptSession};
 
 /// Control three simulated brokers from a shell, using Kafka's command-line tools and fault injection commands.
 ///
@@ -26,7 +22,7 @@ pub(crate) struct Shell {
 impl Shell {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let mut session = PromptSession::new(self.seed);
-        session.protect(tribunal_tui::files::CommandPaths::reading(None::<&str>));
+        session.protect(tribunal_console::files::CommandPaths::reading(None::<&str>));
         let mut input = ShellInput::open()?;
         let is_terminal = input.is_terminal();
         if is_terminal {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::Args;
+use tribunal::check::CLAIMS;
 use tribunal::config::nearest;
 use tribunal::event::counted;
 use tribunal::scenario::Scenario;
@@ -14,13 +15,13 @@ use tribunal::time::Duration;
 use tribunal::trial::explore::Plan;
 use tribunal::trial::shrink::{Goal, ShrinkError, Size, shrink_with_jobs};
 use tribunal::trial::{self, Trial};
-use tribunal::{CLAIMS, CheckResult, Status};
-use tribunal_tui::files::{CommandPaths, OutputKind, quoted, replace};
+use tribunal_console::doom::main_violation;
+use tribunal_console::files::{CommandPaths, OutputKind, quoted, replace};
+use tribunal_console::output;
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::source::{Changes, find, seed};
 
 use super::explore::note_interrupts;
-use super::problem::Problem;
-use super::source::{Changes, find, seed};
-use super::{ExitVerdict, output};
 
 /// Shrink a failing run by removing the faults, clients and settings that do not affect the failure, and print the result as a
 /// scenario.
@@ -122,13 +123,6 @@ impl Shrink {
         })?;
         Ok(Goal::Violated(first.name.to_owned()))
     }
-}
-
-/// Returns the violation that a command analyzes by default. A shrunk scenario is named after the check that it was shrunk for, so
-/// that check comes first. The checks that affect the verdict come next, followed by the advisory checks.
-pub(super) fn main_violation<'a>(scenario: &Scenario, checks: &'a [CheckResult]) -> Option<&'a CheckResult> {
-    let violated = checks.iter().filter(|check| check.status == Status::Violated);
-    violated.min_by_key(|check| (check.name != scenario.name, !check.decides))
 }
 
 fn problem(error: &ShrinkError, goal: &Goal) -> Problem {

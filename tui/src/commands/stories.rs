@@ -2,12 +2,12 @@
 
 use std::io::IsTerminal as _;
 
-use tribunal_tui::screen::chooser::choose as choose_story;
-use tribunal_tui::stories::{DOOR, groups, summary};
+use tribunal_console::output;
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::stories::{DOOR, groups, summary};
+use tribunal_screen::screen::chooser::choose as choose_story;
 
-use super::problem::Problem;
 use super::watch::{self, Watch};
-use super::{ExitVerdict, output};
 
 const FIRST_STEPS: &str = "\
 Commands to try first:

@@ -7,10 +7,11 @@ use tribunal::event::counted;
 use tribunal::scenario::Scenario;
 use tribunal::sim::host::HostKind;
 use tribunal::trial::Trial;
+use tribunal_console::output;
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::source::{Changes, find, seeds};
 
-use super::problem::Problem;
-use super::source::{Changes, find, seeds};
-use super::{ExitVerdict, diff, output};
+use super::diff;
 
 /// Verify determinism by comparing runs across hosts and processes.
 #[derive(Args, Debug)]

@@ -6,17 +6,15 @@ use std::sync::{Arc, LazyLock};
 use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
 use ratatui_core::layout::Size;
-use tribunal_tui::export::Format;
-use tribunal_tui::learn::RunSpec;
-use tribunal_tui::narrate::narrate;
-use tribunal_tui::screen::layout::SIZE_MIN;
-use tribunal_tui::screen::result::Judgement;
-use tribunal_tui::screen::theme::{Colours, TerminalEnvironment};
-use tribunal_tui::screen::{self, Look, Model, Recording, ViewKind};
-
-use super::ExitVerdict;
-use super::problem::Problem;
-use super::source::{self, Changes, Fortune, RecordedRun, ScenarioOptions};
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::source::{self, Changes, Fortune, RecordedRun, ScenarioOptions};
+use tribunal_course::learn::RunSpec;
+use tribunal_screen::export::Format;
+use tribunal_screen::narrate::narrate;
+use tribunal_screen::screen::layout::SIZE_MIN;
+use tribunal_screen::screen::result::Judgement;
+use tribunal_screen::screen::theme::{Colours, TerminalEnvironment};
+use tribunal_screen::screen::{self, Look, Model, Recording, ViewKind};
 
 /// The maximum number of columns or rows in a printed frame.
 const SIDE_MAX: u16 = 1_000;

@@ -1,198 +1,114 @@
 //! Renders Markdown as plain text that is 80 columns wide. Paragraphs are wrapped, tables are aligned and markup is removed.
 //!
-//! Only the syntax that the book uses is supported: headings, paragraphs, lists, block quotes, tables, fenced code blocks, links,
-//! emphasis and collapsed answers (`<details>`). Code blocks and inline code are never wrapped, so that commands can be copied.
+//! Code blocks and inline code are never wrapped, so that commands can be copied.
 
+use pulldown_cmark::{Event, HeadingLevel, Options, Parser, Tag, TagEnd};
 use unicode_width::UnicodeWidthStr as _;
 
 const WIDTH: usize = 80;
 /// The separator between two table columns.
 const GAP: &str = "  ";
 /// A placeholder for a non-breaking space.
-const FIXED_SPACE: char = '\u{a0}';
+const FIXED_SPACE: &str = "\u{a0}";
 
 /// Renders a page as plain text. The answers to the page's questions are moved to the end, because a terminal cannot collapse them.
-pub(super) fn plain(page: &str) -> String {
-    let (mut body, mut answers) = (String::new(), String::new());
-    let mut is_answer = false;
-    for line in page.lines() {
-        if line.starts_with("<details>") {
-            is_answer = true;
-            body += "(The answers are at the end of this page.)\n";
-        }
-        let part = if is_answer { &mut answers } else { &mut body };
-        *part += &format!("{line}\n");
-        is_answer &= line != "</details>";
+pub fn plain(page: &str) -> String {
+    let mut text = PlainText::default();
+    for (event, range) in Parser::new_ext(page, Options::ENABLE_TABLES).into_offset_iter() {
+        text.add(event, page.get(range).unwrap_or_default());
     }
-    if !answers.is_empty() {
-        body += &format!("\n{answers}");
-    }
-    unfolded(&body)
-}
-
-fn unfolded(page: &str) -> String {
-    let mut text = Text::default();
-    let mut fence = None;
-    for line in page.lines() {
-        let start = line.trim_start();
-        let is_fence = start.starts_with("```");
-        if is_fence || fence.is_some() {
-            text.end_block();
-            match fence {
-                None => fence = Some(()),
-                Some(()) if is_fence => fence = None,
-                Some(()) => text.done += &format!("{line}\n"),
-            }
-        } else {
-            text.markdown(line);
-        }
-    }
-    text.end_block();
-    text.done
+    format!("{}\n", (text.output + &text.other_part).trim_end_matches('\n'))
 }
 
 #[derive(Debug, Default)]
-struct Text {
-    done: String,
-    /// The current paragraph, block quote or list item.
-    paragraph: WrappedParagraph,
-    /// The rows of the current table.
+struct PlainText {
+    output: String,
+    /// The answers. While an answer is being rendered, this field is swapped with `output`.
+    other_part: String,
+    /// The text of the current paragraph, heading or table cell.
+    inline: String,
+    /// The text that follows each open link.
+    addresses: Vec<String>,
+    /// The prefix of the next line and of all later lines, for each enclosing list item or block quote.
+    prefixes: Vec<(String, String)>,
     table: Vec<Vec<String>>,
 }
 
-#[derive(Debug, Default)]
-struct WrappedParagraph {
-    /// The prefix of the first line, such as `- `.
-    first: String,
-    /// The prefix of every line after the first.
-    others: String,
-    words: String,
-}
-
-impl Text {
-    /// Appends a line. Consecutive blank lines are merged into one.
-    fn line(&mut self, line: &str) {
-        if !line.is_empty() || !(self.done.is_empty() || self.done.ends_with("\n\n")) {
-            self.done += line;
-            self.done.push('\n');
+impl PlainText {
+    /// Processes an event. `source` is the Markdown of the element that the event belongs to.
+    fn add(&mut self, event: Event<'_>, source: &str) {
+        match event {
+            Event::Text(text) => self.inline += &text,
+            Event::Code(code) => self.inline += &format!("`{}`", code.replace(' ', FIXED_SPACE)),
+            Event::SoftBreak | Event::HardBreak => self.inline.push(' '),
+            // The glossary uses emphasis to separate field names from descriptions.
+            Event::Start(Tag::Emphasis) | Event::End(TagEnd::Emphasis) => self.inline.push('*'),
+            Event::Start(Tag::Link { dest_url, .. }) => self.addresses.push(address_of(&dest_url)),
+            Event::End(TagEnd::Link) => self.inline.extend(self.addresses.pop()),
+            Event::Start(Tag::Image { .. }) => self.inline += "[image: ",
+            Event::End(TagEnd::Image) => self.inline.push(']'),
+            Event::Start(Tag::CodeBlock(_) | Tag::List(_)) => self.end_paragraph(),
+            Event::Start(Tag::Item) => {
+                let marker = source.split_whitespace().next().unwrap_or_default();
+                self.prefixes.push((format!("{marker} "), " ".repeat(marker.len() + 1)));
+            }
+            Event::Start(Tag::BlockQuote(_)) => self.prefixes.push(("> ".to_owned(), "> ".to_owned())),
+            Event::End(TagEnd::Item | TagEnd::BlockQuote(_)) => {
+                self.end_paragraph();
+                self.prefixes.pop();
+            }
+            Event::End(TagEnd::List(_)) if !self.prefixes.is_empty() => {}
+            Event::End(TagEnd::Paragraph | TagEnd::List(_)) => self.end_block(),
+            Event::End(TagEnd::CodeBlock) => {
+                self.output += &std::mem::take(&mut self.inline);
+                self.end_block();
+            }
+            Event::End(TagEnd::Heading(level)) => self.end_heading(if level == HeadingLevel::H1 { "=" } else { "-" }),
+            Event::Start(Tag::TableHead | Tag::TableRow) => self.table.push(Vec::new()),
+            Event::End(TagEnd::TableCell) => {
+                self.table.last_mut().into_iter().for_each(|row| row.push(std::mem::take(&mut self.inline)))
+            }
+            Event::End(TagEnd::Table) => {
+                self.output.extend(table(&std::mem::take(&mut self.table)).iter().map(|line| format!("{line}\n")));
+                self.end_block();
+            }
+            Event::Html(line) => self.add_html(line.trim_end()),
+            _ => {}
         }
     }
 
-    /// Processes a line that is outside a fenced code block.
-    fn markdown(&mut self, line: &str) {
-        let start = line.trim_start();
-        let indent = " ".repeat(line.len() - start.len());
-        if start.starts_with("<!--") || start == "</details>" {
-            self.end_block();
-        } else if let Some((alternative, _)) = start.strip_prefix("![").and_then(|image| image.split_once("](")) {
-            self.end_block();
-            self.line(&format!("[image: {alternative}]"));
-        } else if start.is_empty() {
-            self.end_block();
-            self.line("");
-        } else if let Some(row) = start.strip_prefix('|') {
-            self.table.push(cells(row));
-        } else if let Some(summary) = start.strip_prefix("<details><summary>") {
-            self.heading(summary.trim_end_matches("</summary>"), "-");
-        } else if let Some(title) = start.strip_prefix("# ") {
-            self.heading(title, "=");
-        } else if start.starts_with("##") {
-            self.heading(start.trim_start_matches('#').trim_start(), "-");
-        } else if let Some(quote) = start.strip_prefix('>') {
-            self.begin("> ", "> ");
-            self.continue_with(quote);
-        } else if let Some(mark) = mark_of_item(start) {
-            self.end_block();
-            self.begin(&format!("{indent}{mark}"), &format!("{indent}{}", " ".repeat(mark.len())));
-            self.continue_with(start.get(mark.len()..).unwrap_or_default());
-        } else {
-            self.begin(&indent, &indent);
-            self.continue_with(start);
+    /// Processes a line of HTML, which the book uses for comments, anchors and collapsed answers.
+    fn add_html(&mut self, line: &str) {
+        if let Some(summary) = line.strip_prefix("<details><summary>") {
+            self.output += "(The answers are at the end of this page.)\n\n";
+            std::mem::swap(&mut self.output, &mut self.other_part);
+            self.inline += summary.trim_end_matches("</summary>");
+            self.end_heading("-");
+        } else if line == "</details>" {
+            std::mem::swap(&mut self.output, &mut self.other_part);
         }
     }
 
-    fn heading(&mut self, title: &str, underline: &str) {
-        self.end_block();
-        let title = without_marks(title).replace(FIXED_SPACE, " ");
-        self.line(&title);
-        self.line(&underline.repeat(title.width()));
+    fn end_heading(&mut self, underline: &str) {
+        let title = std::mem::take(&mut self.inline).replace(FIXED_SPACE, " ");
+        self.output += &format!("{title}\n{}\n\n", underline.repeat(title.width()));
     }
 
-    /// Starts a paragraph unless a paragraph is already in progress.
-    fn begin(&mut self, first: &str, others: &str) {
-        if self.paragraph.words.is_empty() {
-            self.paragraph = WrappedParagraph { first: first.to_owned(), others: others.to_owned(), words: String::new() };
+    fn end_paragraph(&mut self) {
+        if !self.inline.is_empty() {
+            let first: String = self.prefixes.iter_mut().map(|(next, later)| std::mem::replace(next, later.clone())).collect();
+            let later: String = self.prefixes.iter().map(|(_, later)| later.as_str()).collect();
+            self.output.extend(wrapped(&std::mem::take(&mut self.inline), &first, &later).iter().map(|line| format!("{line}\n")));
         }
     }
 
-    fn continue_with(&mut self, words: &str) {
-        self.paragraph.words += words.trim();
-        self.paragraph.words.push('\n');
-    }
-
-    /// Finishes the current paragraph or table.
+    /// Finishes the current paragraph and ensures that a blank line follows.
     fn end_block(&mut self) {
-        let paragraph = std::mem::take(&mut self.paragraph);
-        for line in wrapped(&without_marks(&paragraph.words), &paragraph.first, &paragraph.others) {
-            self.line(&line);
-        }
-        for line in table(&std::mem::take(&mut self.table)) {
-            self.line(&line);
+        self.end_paragraph();
+        if !self.output.ends_with("\n\n") {
+            self.output.push('\n');
         }
     }
-}
-
-/// Returns the list marker (such as `- `, `* ` or `12. `) at the start of `line`.
-fn mark_of_item(line: &str) -> Option<&str> {
-    let digits = line.bytes().take_while(u8::is_ascii_digit).count();
-    let end = match line.get(digits..)? {
-        rest if digits > 0 && rest.starts_with(". ") => digits + 2,
-        rest if digits == 0 && (rest.starts_with("- ") || rest.starts_with("* ")) => 2,
-        _ => return None,
-    };
-    line.get(..end)
-}
-
-/// Removes bold markers and link syntax. The text of a link is followed by the page name for an internal link, or by the URL for an
-/// external link.
-fn without_marks(text: &str) -> String {
-    let mut plain = String::new();
-    let mut rest = text;
-    while let Some(letter) = rest.chars().next() {
-        let after = rest.get(letter.len_utf8()..).unwrap_or_default();
-        rest = after;
-        match letter {
-            '`' => {
-                let (code, end) = after.split_once('`').unwrap_or((after, ""));
-                plain += &format!("`{}`", code.replace([' ', '\n'], &FIXED_SPACE.to_string()));
-                rest = end;
-            }
-            '\\' => {
-                let mut escaped = after.chars();
-                plain.extend(escaped.next());
-                rest = escaped.as_str();
-            }
-            '[' => match link(after) {
-                Some((words, target, end)) => {
-                    plain += &without_marks(words);
-                    plain += &address_of(target);
-                    rest = end;
-                }
-                None => plain.push('['),
-            },
-            // Single asterisks are kept, because the glossary uses them to separate field names from descriptions.
-            '*' if after.starts_with('*') => rest = after.trim_start_matches('*'),
-            _ => plain.push(letter),
-        }
-    }
-    plain
-}
-
-/// Parses a link after its opening `[`. Returns the link text, the target and the remaining input.
-fn link(text: &str) -> Option<(&str, &str, &str)> {
-    let (words, after) = text.split_once("](")?;
-    let (target, end) = after.split_once(')')?;
-    (!words.contains(['[', ']'])).then_some((words, target, end))
 }
 
 /// Formats a link target in a form that is useful in a terminal.
@@ -229,26 +145,17 @@ fn wrapped(text: &str, first: &str, others: &str) -> Vec<String> {
     lines.into_iter().map(|line| line.replace(FIXED_SPACE, " ")).collect()
 }
 
-/// Splits a table row, given without its leading `|`, into cells.
-fn cells(row: &str) -> Vec<String> {
-    let row = row.trim_end().trim_end_matches('|').replace("\\|", "\u{0}");
-    row.split('|').map(|cell| without_marks(cell.trim()).replace('\u{0}', "|")).collect()
-}
-
 /// Renders a table. A table that is too wide is rendered as a list, with each cell on a separate line and labeled with its column
 /// header.
 fn table(rows: &[Vec<String>]) -> Vec<String> {
     let Some((head, rows)) = rows.split_first() else { return Vec::new() };
-    let is_content =
-        |row: &&Vec<String>| !row.iter().all(|cell| !cell.is_empty() && cell.bytes().all(|byte| b"-:".contains(&byte)));
-    let rows: Vec<&Vec<String>> = rows.iter().filter(is_content).collect();
     let widest = |column: usize| {
-        let cells = std::iter::once(&head).chain(&rows).filter_map(|row| row.get(column));
+        let cells = std::iter::once(head).chain(rows).filter_map(|row| row.get(column));
         cells.map(|cell| cell.width()).max().unwrap_or(0)
     };
     let widths: Vec<usize> = (0..head.len()).map(widest).collect();
     if widths.iter().sum::<usize>() + GAP.len() * widths.len().saturating_sub(1) > WIDTH {
-        return rows.into_iter().flat_map(|row| listed(head, row)).collect();
+        return rows.iter().flat_map(|row| listed(head, row)).collect();
     }
     let aligned = |row: &Vec<String>| {
         let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell}{}", " ".repeat(width - cell.width())));
@@ -257,7 +164,7 @@ fn table(rows: &[Vec<String>]) -> Vec<String> {
     let rule: Vec<String> = widths.iter().map(|width| "-".repeat(*width)).collect();
     let has_head = head.iter().any(|cell| !cell.is_empty());
     let head = has_head.then(|| [aligned(head), rule.join(GAP)]).into_iter().flatten();
-    head.chain(rows.into_iter().map(aligned)).collect()
+    head.chain(rows.iter().map(aligned)).collect()
 }
 
 /// Renders one row of a wide table as a list item.
@@ -299,7 +206,7 @@ mod tests {
             "<!-- shows x -->\n```text\n  {long}\n\n\n```\n<details><summary>Answers</summary>\n\n`{long}`\n\n</details>\n"
         );
         let note = "(The answers are at the end of this page.)";
-        assert_eq!(plain(&page), format!("  {long}\n\n\n{note}\n\nAnswers\n-------\n\n`{long}`\n\n"));
+        assert_eq!(plain(&page), format!("  {long}\n\n\n{note}\n\nAnswers\n-------\n\n`{long}`\n"));
     }
 
     #[test]

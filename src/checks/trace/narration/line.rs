@@ -25,10 +25,12 @@ pub fn line(event: &Event, names: &Names, events: &[Event]) -> String {
 
 /// The text of an event.
 #[deprecated(note = "renamed to `event::EventText`")]
+#[doc(hidden)]
 pub type Told = EventText;
 
 /// Returns the text of an event.
 #[deprecated(note = "renamed to `Event::text`")]
+#[doc(hidden)]
 #[must_use]
 pub fn told(event: &Event, names: &Names, events: &[Event]) -> EventText {
     event.text(names, events)
@@ -36,6 +38,7 @@ pub fn told(event: &Event, names: &Names, events: &[Event]) -> EventText {
 
 /// Returns whether an event is a key event.
 #[deprecated(note = "renamed to `Event::is_beat`")]
+#[doc(hidden)]
 #[must_use]
 pub fn is_beat(event: &Event) -> bool {
     event.is_beat()

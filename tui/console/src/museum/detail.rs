@@ -3,17 +3,17 @@
 
 use std::collections::BTreeSet;
 
+use super::WIDTH;
+use crate::text::wrapped;
 use tribunal::check::Status;
 use tribunal::scenario::Scenario;
-use tribunal_tui::panes::put::wrapped;
 
-use super::super::output;
-use super::super::problem::Problem;
-use super::super::source::kind_word;
-use super::WIDTH;
 use super::exhibit::{Exhibit, ShownRule};
+use crate::output;
+use crate::problem::Problem;
+use crate::source::kind_word;
 
-pub(super) fn print(exhibit: &Exhibit) -> Result<(), Problem> {
+pub fn print(exhibit: &Exhibit) -> Result<(), Problem> {
     let scenario = &exhibit.scenario;
     output::line(&format!("{} · {} · seed {:#x}", exhibit.name, kind_word(scenario.kind), scenario.seed))?;
     output::line("")?;

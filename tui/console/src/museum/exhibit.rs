@@ -12,9 +12,9 @@ use tribunal::trial::explore::{Plan, explore};
 use tribunal::trial::{Outcome, Trial};
 use tribunal::{FailureKind, FailureReason};
 
-use super::super::problem::Problem;
+use crate::problem::Problem;
 
-pub(super) struct Exhibit {
+pub struct Exhibit {
     /// The name of the exhibit's scenario file.
     pub name: &'static str,
     /// The original scenario, without the settings of any `[[rules]]` alternative.
@@ -23,7 +23,7 @@ pub(super) struct Exhibit {
     pub shown: Vec<ShownRule>,
 }
 
-pub(super) struct ShownRule {
+pub struct ShownRule {
     /// The name of the alternative, or `None` for the original run.
     pub rule: Option<String>,
     /// The scenario with the alternative's settings applied.
@@ -35,7 +35,7 @@ pub(super) struct ShownRule {
 }
 
 /// The results of one scenario across many seeds.
-pub(super) struct Many {
+pub struct Many {
     /// The number of seeds with which a fault did not fire or a required check was not exercised. Such a seed neither passes nor
     /// contradicts the exhibit.
     untested: u64,
@@ -48,7 +48,7 @@ pub(super) struct Many {
 
 impl Exhibit {
     /// Runs the original scenario and each of its alternatives. If `seeds` is given, each run is also repeated with those seeds.
-    pub(super) fn run(name: &'static str, text: &'static str, seeds: Option<&Range<u64>>) -> Result<Self, Problem> {
+    pub fn run(name: &'static str, text: &'static str, seeds: Option<&Range<u64>>) -> Result<Self, Problem> {
         let scenario = Scenario::read(text, &format!("{name}.toml"))?;
         let mut shown = vec![ShownRule::of(None, scenario.clone(), seeds)?];
         for rule in &scenario.rules {
@@ -58,12 +58,12 @@ impl Exhibit {
     }
 
     /// Returns whether every run met its expectations.
-    pub(super) fn behaves(&self) -> bool {
+    pub fn behaves(&self) -> bool {
         self.shown.iter().all(|shown| shown.differences().is_empty())
     }
 
     /// Returns the first sentence of the exhibit's description.
-    pub(super) fn headline(&self) -> &str {
+    pub fn headline(&self) -> &str {
         let story = self.scenario.story.trim();
         story.split_once(". ").map_or(story, |(first, _)| first).trim_end_matches('.')
     }
@@ -77,12 +77,12 @@ impl ShownRule {
     }
 
     /// Returns the violated checks that affect the verdict.
-    pub(super) fn violated(&self) -> Vec<&CheckResult> {
+    pub fn violated(&self) -> Vec<&CheckResult> {
         self.outcome.checks.iter().filter(|check| is_violated(check) && check.decides).collect()
     }
 
     /// Returns the result in one line, starting with the violation that the scenario expects.
-    pub(super) fn result(&self) -> String {
+    pub fn result(&self) -> String {
         let violated = self.violated();
         let named = self.expectation().map(|expectation| expectation.violated.as_slice()).unwrap_or_default();
         let measured = self.measured();
@@ -102,7 +102,7 @@ impl ShownRule {
     }
 
     /// Describes how many seeds met the expectations. Returns `None` unless `--seeds` was given.
-    pub(super) fn many_result(&self) -> Option<String> {
+    pub fn many_result(&self) -> Option<String> {
         let what = if self.rule.is_some() { "passed" } else { "reproduced" };
         self.many.as_ref().map(|many| {
             let untested =
@@ -112,7 +112,7 @@ impl ShownRule {
     }
 
     /// Formats the counters that have an expected value in the scenario.
-    pub(super) fn measured(&self) -> String {
+    pub fn measured(&self) -> String {
         let expected = self.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
         let count = |spec: &CountSpec| format!("{} {}", spec.count, self.outcome.counts.by_name(&spec.count).unwrap_or(0));
         expected.iter().map(count).collect::<Vec<_>>().join(", ")
@@ -134,7 +134,7 @@ impl ShownRule {
     }
 
     /// Describes where a check was first violated, for example ` at step 1432 (4.213s)`.
-    pub(super) fn place(&self, check: &CheckResult) -> String {
+    pub fn place(&self, check: &CheckResult) -> String {
         let Some(step) = check.step else { return String::new() };
         let at = self.outcome.trace.as_ref().and_then(|trace| trace.event(step)).map(|event| event.at);
         at.map_or_else(String::new, |at| format!(" at step {} ({at})", step.0))
@@ -142,7 +142,7 @@ impl ShownRule {
 
     /// Returns the ways in which the run differs from the scenario's expectations. With `--seeds`, an alternative must pass with
     /// every seed. The original failure does not have to occur with every seed, because random latencies may prevent it.
-    pub(super) fn differences(&self) -> Vec<String> {
+    pub fn differences(&self) -> Vec<String> {
         let mut wrong = differences(&self.outcome);
         let missed = self.outcome.summary.faults.iter().filter(|fault| !fault.is_random && fault.effect.was_missed);
         wrong.extend(missed.map(|fault| format!("the target of this fault matched no process: {}", fault.text)));
@@ -165,7 +165,7 @@ impl ShownRule {
         self.scenario.expectation()
     }
 
-    pub(super) fn as_json(&self) -> Value {
+    pub fn as_json(&self) -> Value {
         let violated: Vec<_> = self
             .violated()
             .iter()

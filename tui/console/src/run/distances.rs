@@ -10,7 +10,7 @@ use tribunal::scenario::{Geography, Region};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::{Names, Trace};
 
-pub(crate) struct DistanceCosts<'s> {
+pub struct DistanceCosts<'s> {
     geography: &'s Geography,
     names: Names,
     /// The writes, keyed by the producer and the leader's region.
@@ -34,7 +34,7 @@ struct Reads<'s> {
 
 impl<'s> DistanceCosts<'s> {
     /// Measures the write and read latencies in `trace`. Returns `None` if there is no trace or the scenario has no regions.
-    pub(crate) fn of(geography: &'s Geography, trace: Option<&Trace>) -> Option<Self> {
+    pub fn of(geography: &'s Geography, trace: Option<&Trace>) -> Option<Self> {
         let trace = trace.filter(|_| !geography.regions.is_empty())?;
         let mut costs = Self { geography, names: trace.names(), writes: BTreeMap::new(), reads: BTreeMap::new() };
         costs.measure(&trace.events);
@@ -84,7 +84,7 @@ impl<'s> DistanceCosts<'s> {
     }
 
     /// Returns a table with one line for each region.
-    pub(crate) fn regions_text(&self) -> String {
+    pub fn regions_text(&self) -> String {
         let width = self.geography.regions.iter().map(|region| region.name.len()).max().unwrap_or(0);
         let rows = self.geography.regions.iter().map(|region| {
             let distances = region.distances.iter().map(|(other, distance)| format!(" · {} to {other}", millis(*distance)));
@@ -95,7 +95,7 @@ impl<'s> DistanceCosts<'s> {
 
     /// Returns one line for each combination of producer and leader region, and one line for each consumer. Returns an empty string
     /// if nothing was written or read.
-    pub(crate) fn costs_text(&self) -> String {
+    pub fn costs_text(&self) -> String {
         let client = |process: &ProcessId| format!("{} in {}", self.names.process(*process), self.place(*process));
         let writes = self.writes.iter().map(|((producer, leader), Writes { acks, times })| {
             let (time, acks, number) = (millis(median(times)), acks.text(), counted(times.len(), "record"));
@@ -115,7 +115,7 @@ impl<'s> DistanceCosts<'s> {
     }
 
     /// Returns the regions and the measured latencies as JSON. Other programs depend on the JSON keys.
-    pub(crate) fn json(&self) -> Value {
+    pub fn json(&self) -> Value {
         let regions = self.geography.regions.iter().map(|region| {
             let distances: BTreeMap<&String, u64> = region.distances.iter().map(|(other, distance)| (other, distance.0)).collect();
             json!({ "name": region.name, "machines": self.machines(region), "distances_us": distances })

@@ -5,14 +5,14 @@ use std::io::{IsTerminal as _, Write as _};
 use crossterm::terminal;
 use tribunal::event::Mark;
 
-use crate::commands::output;
-use crate::commands::problem::Problem;
+use crate::output;
+use crate::problem::Problem;
 
 /// Text is never wrapped to fewer columns than this.
 const WIDTH_MIN: usize = 40;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Color {
+pub enum Color {
     Plain,
     Faint,
     Good,
@@ -21,7 +21,7 @@ pub(super) enum Color {
 }
 
 impl Color {
-    pub(super) fn for_mark(mark: Mark) -> Self {
+    pub fn for_mark(mark: Mark) -> Self {
         match mark {
             Mark::Crash | Mark::Lost | Mark::Refused => Self::Bad,
             Mark::Fault | Mark::Cut | Mark::Clock => Self::Warning,
@@ -41,30 +41,30 @@ impl Color {
     }
 }
 
-pub(super) struct Printer {
+pub struct Printer {
     /// The width of the terminal in columns, or `None` if standard output is not a terminal.
     width: Option<usize>,
 }
 
 impl Printer {
-    pub(super) fn stdout() -> Self {
+    pub fn stdout() -> Self {
         let size = terminal::size().ok().filter(|_| std::io::stdout().is_terminal());
         Self { width: size.map(|(width, _)| usize::from(width).max(WIDTH_MIN)) }
     }
 
     /// Prints each line of `text`.
-    pub(super) fn text(&self, color: Color, text: &str) -> Result<(), Problem> {
+    pub fn text(&self, color: Color, text: &str) -> Result<(), Problem> {
         text.lines().try_for_each(|line| write(color, &wrap(&output::shown(line), self.width, 2)))
     }
 
     /// Prints `text` after `prefix`. Wrapped lines are aligned with the start of `text`.
-    pub(super) fn row(&self, color: Color, prefix: &str, text: &str) -> Result<(), Problem> {
+    pub fn row(&self, color: Color, prefix: &str, text: &str) -> Result<(), Problem> {
         let prefix = output::in_line(prefix);
         write(color, &wrap(&format!("{prefix}{}", output::in_line(text)), self.width, prefix.chars().count()))
     }
 
     /// Prints a command without wrapping it, so that the user can copy it as one line.
-    pub(super) fn command(prefix: &str, command: &str) -> Result<(), Problem> {
+    pub fn command(prefix: &str, command: &str) -> Result<(), Problem> {
         output::line(&format!("{prefix}{}", output::in_line(command)))
     }
 }

@@ -11,39 +11,39 @@ use tribunal::trace::narration::timeline::{self, TimelineLine};
 use tribunal::trace::{PROGRAM, Trace};
 use tribunal::trial::Outcome;
 
+use super::distances::DistanceCosts;
 use super::printer::{Color, Printer};
-use crate::commands::distances::DistanceCosts;
-use crate::commands::problem::Problem;
-use crate::commands::{output, verdict};
+use crate::problem::Problem;
+use crate::{output, verdict};
 
 /// The checks that report a lost record, with the strongest guarantee first.
 const LOSS_CHECKS: [&str; 2] = ["acks-all-durable", "any-ack-durable"];
 
 /// The events that the long report lists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Events {
+pub enum Events {
     /// About 200 key events, with summaries of the others.
     Summarized,
     Key,
     All,
 }
 
-pub(super) struct Report<'a> {
-    pub(super) scenario: &'a Scenario,
-    pub(super) outcome: &'a Outcome,
+pub struct Report<'a> {
+    pub scenario: &'a Scenario,
+    pub outcome: &'a Outcome,
     /// The command that repeats the run.
-    pub(super) command: String,
-    pub(super) printer: Printer,
+    pub command: String,
+    pub printer: Printer,
 }
 
 impl Report<'_> {
     /// Prints the problems that the rest of the report or the exit status would not make obvious.
-    pub(super) fn print_problems(&self) -> Result<(), Problem> {
+    pub fn print_problems(&self) -> Result<(), Problem> {
         verdict::leading_problems(&self.outcome.verdict).try_for_each(|problem| self.printer.row(Color::Bad, "Problem: ", &problem))
     }
 
     /// Prints the default report, which is the same on a terminal and in a pipe.
-    pub(super) fn print_short(&self, trace: &Trace, lists_checks: bool) -> Result<(), Problem> {
+    pub fn print_short(&self, trace: &Trace, lists_checks: bool) -> Result<(), Problem> {
         self.print_heading(embedded(&self.scenario.name).is_none())?;
         let violated: Vec<&CheckResult> = self.violated().collect();
         let lost = self.outcome.verdict.lost_records;
@@ -72,7 +72,7 @@ impl Report<'_> {
     }
 
     /// Prints the events with their steps and causes, the table of checks and the details of each violation.
-    pub(super) fn print_long(&self, trace: &Trace, events: Events) -> Result<(), Problem> {
+    pub fn print_long(&self, trace: &Trace, events: Events) -> Result<(), Problem> {
         self.print_heading(true)?;
         output::line("")?;
         self.print_events(trace, events)?;
@@ -84,7 +84,7 @@ impl Report<'_> {
     }
 
     /// Prints the warnings, the measurements and the result. The result is always the last line.
-    pub(super) fn print_result(&self, shows_hash: bool) -> Result<(), Problem> {
+    pub fn print_result(&self, shows_hash: bool) -> Result<(), Problem> {
         let Self { scenario, outcome, printer, .. } = self;
         if shows_hash {
             let (events, hash, seed) = (counted(outcome.summary.events, "event"), outcome.hash, outcome.seed);

@@ -6,19 +6,19 @@ use tribunal::trial::batch::Batch;
 
 /// The runs from any number of lines. Each seed counts once.
 #[derive(Default)]
-pub(crate) struct CombinedRuns {
-    pub(crate) batch: Batch,
+pub struct CombinedRuns {
+    pub batch: Batch,
     /// The number of runs that were ignored because an earlier line has the same seed.
-    pub(crate) repeated: u64,
+    pub repeated: u64,
     /// The number of runs that are missing from the totals, such as the number of events. A line stores only the sum over its runs,
     /// so that sum cannot be used if some of the line's runs have already been counted.
-    pub(crate) without_totals: u64,
+    pub without_totals: u64,
     failed: BTreeSet<u64>,
 }
 
 impl CombinedRuns {
     /// Adds the runs of one line. Returns an error if a total would overflow, which no real search can cause.
-    pub(crate) fn add(&mut self, mut line: Batch) -> Result<(), String> {
+    pub fn add(&mut self, mut line: Batch) -> Result<(), String> {
         let repeated: BTreeSet<u64> = line.done.intersection(&self.batch.done).copied().collect();
         if !repeated.is_empty() {
             line = self.without(line, &repeated);

@@ -5,14 +5,14 @@ use std::fs::{File, TryLockError};
 use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
+use crate::files::replace;
 use tribunal::encoding::decode;
 use tribunal::trial::batch::Batch;
-use tribunal_tui::files::replace;
 
 use super::combined::{CombinedRuns, can_add};
 use super::results::{Head, line_of, read_line};
-use crate::commands::problem::Problem;
-use crate::commands::stopwatch::Stopwatch;
+use crate::problem::Problem;
+use crate::stopwatch::Stopwatch;
 
 /// The interval between writes to the results file. Each line of the file covers about one second of runs.
 const INTERVAL_US: u64 = 1_000_000;
@@ -21,7 +21,7 @@ const INTERVAL_US: u64 = 1_000_000;
 const LINE_MAX: u64 = 64 << 20;
 
 /// The file to which a search appends its results.
-pub(crate) struct ResultsFile {
+pub struct ResultsFile {
     path: PathBuf,
     file: File,
     /// The results that the file already contained when it was opened.
@@ -34,7 +34,7 @@ pub(crate) struct ResultsFile {
 impl ResultsFile {
     /// Creates the file, or opens it for appending if it contains results of the same search. Resuming matters because a machine
     /// can be preempted at any time. The file stays locked until the process exits, so that a second search cannot write to it.
-    pub(crate) fn open(path: &Path, head: &Head) -> Result<Self, Problem> {
+    pub fn open(path: &Path, head: &Head) -> Result<Self, Problem> {
         let name = path.display();
         let cannot = |error: io::Error| Problem::new(format!("cannot write {name}: {error}"));
         // A pipe or a device has no earlier results, and reading from it could block forever.
@@ -68,17 +68,17 @@ impl ResultsFile {
         Ok(Self { path: path.to_owned(), file, former: former.batch, waiting: Batch::default(), since: Stopwatch::start() })
     }
 
-    pub(crate) fn take_former(&mut self) -> Batch {
+    pub fn take_former(&mut self) -> Batch {
         std::mem::take(&mut self.former)
     }
 
-    pub(crate) fn add(&mut self, last: &Batch) -> Result<(), Problem> {
+    pub fn add(&mut self, last: &Batch) -> Result<(), Problem> {
         self.waiting.add(last);
         if self.since.elapsed().0 < INTERVAL_US && last.failures.is_empty() { Ok(()) } else { self.finish() }
     }
 
     /// Writes the pending results.
-    pub(crate) fn finish(&mut self) -> Result<(), Problem> {
+    pub fn finish(&mut self) -> Result<(), Problem> {
         self.since = Stopwatch::start();
         let waiting = std::mem::take(&mut self.waiting);
         if waiting.seeds == 0 {
@@ -99,16 +99,16 @@ fn end_last_line(file: &mut File, read: &ReadResults) -> io::Result<()> {
 }
 
 /// The properties of a results file, apart from its runs.
-pub(crate) struct ReadResults {
-    pub(crate) head: Head,
-    pub(crate) has_runs: bool,
+pub struct ReadResults {
+    pub head: Head,
+    pub has_runs: bool,
     /// The length of the last line if the search was stopped while writing that line, and zero otherwise.
-    pub(crate) incomplete_bytes: u64,
+    pub incomplete_bytes: u64,
     is_utf16: bool,
 }
 
 /// Reads a results file and adds its runs to `runs`.
-pub(crate) fn read(path: &Path, runs: &mut CombinedRuns) -> Result<ReadResults, Problem> {
+pub fn read(path: &Path, runs: &mut CombinedRuns) -> Result<ReadResults, Problem> {
     let file = File::open(path).map_err(|error| Problem::new(format!("cannot read {}: {error}", path.display())))?;
     read_from(&file, path, runs)
 }

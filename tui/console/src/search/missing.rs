@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tribunal::event::counted;
 use tribunal::trial::explore::Shard;
 
-use crate::commands::explore::file::ReadResults;
+use super::file::ReadResults;
 
 /// The maximum number of missing seeds or shards that a sentence lists.
 const LISTED_MAX: usize = 8;
@@ -14,19 +14,19 @@ const SHARDS_MAX: u64 = 1 << 18;
 
 /// The runs that a search planned but that no results file contains.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct MissingRuns {
+pub struct MissingRuns {
     /// The shards for which there are no results.
-    pub(super) shards: Vec<Shard>,
+    pub shards: Vec<Shard>,
     /// The number of planned seeds. A search with a time limit plans no particular seeds.
-    pub(super) planned: u64,
+    pub planned: u64,
     /// The number of planned seeds that did not run.
-    pub(super) seeds: u64,
+    pub seeds: u64,
     /// The lowest planned seeds that did not run, up to [`LISTED_MAX`].
-    pub(super) first_seeds: Vec<u64>,
+    pub first_seeds: Vec<u64>,
 }
 
 /// Compares what the `files` planned with the seeds that are `done`.
-pub(super) fn missing_runs(files: &[ReadResults], done: &BTreeSet<u64>) -> MissingRuns {
+pub fn missing_runs(files: &[ReadResults], done: &BTreeSet<u64>) -> MissingRuns {
     let ranges = joined_ranges(files.iter().filter_map(|file| file.head.seeds.as_ref()).filter(|[from, to]| from < to));
     let planned: u64 = ranges.iter().map(|[from, to]| to - from).sum();
     let planned_and_done: usize = ranges.iter().map(|[from, to]| done.range(from..to).count()).sum();
@@ -86,7 +86,7 @@ fn joined_ranges<'a>(ranges: impl Iterator<Item = &'a [u64; 2]>) -> Vec<[u64; 2]
 
 impl MissingRuns {
     /// Returns one sentence about the missing shards and one about the missing seeds, if there are any.
-    pub(super) fn sentences(&self) -> Vec<String> {
+    pub fn sentences(&self) -> Vec<String> {
         let list = |listed: Vec<String>, all: u64| listed.join(", ") + if all > listed.len() as u64 { ", …" } else { "" };
         let mut sentences = Vec::new();
         if !self.shards.is_empty() {

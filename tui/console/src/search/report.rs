@@ -1,45 +1,45 @@
 //! Formats the results of one search, or of several merged searches, as text.
 
+use crate::files::quoted;
 use tribunal::Verdict;
 use tribunal::event::counted;
 use tribunal::trial::batch::{Batch, FailureKind, Repeats};
-use tribunal_tui::files::quoted;
 
-use crate::commands::output::{in_line, line};
-use crate::commands::problem::Problem;
-use crate::commands::verdict;
+use crate::output::{in_line, line};
+use crate::problem::Problem;
+use crate::verdict;
 
 /// The maximum number of unreached coverage points that the summary names. `--coverage` prints the full table.
 const NAMES_MAX: usize = 12;
 
 /// The information needed to build the command that reproduces a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Repeat {
+pub struct Repeat {
     /// The scenario's name or path, as given on the command line.
-    pub(crate) scenario: String,
+    pub scenario: String,
     /// The command-line arguments that come after the seed in the command that reproduces a run.
-    pub(crate) arguments: String,
+    pub arguments: String,
 }
 
 impl Repeat {
-    pub(crate) fn command(&self, seed: u64) -> String {
+    pub fn command(&self, seed: u64) -> String {
         format!("tribunal run {} --seed {seed:#x}{}", quoted(&self.scenario), self.arguments)
     }
 }
 
 /// The text report of a search.
-pub(crate) struct Report<'a> {
-    pub(crate) name: &'a str,
-    pub(crate) repeat: &'a Repeat,
-    pub(crate) batch: &'a Batch,
+pub struct Report<'a> {
+    pub name: &'a str,
+    pub repeat: &'a Repeat,
+    pub batch: &'a Batch,
     /// The number of events per second and the number of process inputs handled per second, if known.
-    pub(crate) rates: Option<(u64, u64)>,
+    pub rates: Option<(u64, u64)>,
     /// Whether to print the full table of coverage points.
-    pub(crate) has_marks: bool,
+    pub has_marks: bool,
 }
 
 impl Report<'_> {
-    pub(crate) fn print(&self) -> Result<(), Problem> {
+    pub fn print(&self) -> Result<(), Problem> {
         let Self { batch, repeat, .. } = *self;
         let speed = self.rates.map(|(events, turns)| format!(" · {events} events/s, {turns} turns/s")).unwrap_or_default();
         // A loss that violates no guarantee is not a failure, so "0 failed" alone would hide it.
@@ -148,7 +148,7 @@ impl Report<'_> {
 }
 
 /// Prints the last lines of a search's report.
-pub(crate) fn print_verdict(verdict: &Verdict) -> Result<(), Problem> {
+pub fn print_verdict(verdict: &Verdict) -> Result<(), Problem> {
     line("")?;
     verdict::print_notes(verdict)?;
     line(&format!("{}.", verdict.conclusion()))

@@ -16,35 +16,35 @@ use tribunal::trial::batch::{Batch, Failure, FailureKind, Loss, Repeats, Spared,
 use tribunal::trial::verdict::{RULES, Verdict};
 
 use super::report::Repeat;
-use crate::commands::json::of_counts;
-use crate::commands::output::in_line;
-use crate::commands::verdict;
+use crate::json::of_counts;
+use crate::output::in_line;
+use crate::verdict;
 
 /// The first line of a results file, which describes the search.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Head {
+pub struct Head {
     /// The scenario's name.
-    pub(crate) explore: String,
+    pub explore: String,
     /// The Tribunal version. Different versions may produce different runs for the same seed.
-    pub(crate) version: String,
+    pub version: String,
     /// The scenario name or path that the user passed. `arguments` holds the command-line arguments that follow the seed, and
     /// `text` holds the scenario's full text.
-    pub(crate) scenario: String,
-    pub(crate) arguments: String,
-    pub(crate) text: String,
+    pub scenario: String,
+    pub arguments: String,
+    pub text: String,
     /// The half-open range of seeds, or `None` if the search has a time limit.
-    pub(crate) seeds: Option<[u64; 2]>,
+    pub seeds: Option<[u64; 2]>,
     /// The zero-based shard index and the total number of shards.
-    pub(crate) shard: [u64; 2],
+    pub shard: [u64; 2],
 }
 
 impl Head {
-    pub(crate) fn repeat(&self) -> Repeat {
+    pub fn repeat(&self) -> Repeat {
         Repeat { scenario: in_line(&self.scenario).into_owned(), arguments: in_line(&self.arguments).into_owned() }
     }
 
     /// Returns whether two files belong to the same search. The scenario paths and descriptions in the two files may differ.
-    pub(crate) fn is_like(&self, other: &Self) -> bool {
+    pub fn is_like(&self, other: &Self) -> bool {
         // Results files from earlier releases contain `--luck`, the former name of `--randomness`.
         let arguments = |head: &Self| head.arguments.replace(" --luck ", " --randomness ");
         let read = |head: &Self| Scenario::read(&head.text, &head.explore).ok();
@@ -54,12 +54,12 @@ impl Head {
     }
 }
 
-pub(crate) fn of_failure(failure: &Failure, repeat: &Repeat) -> Value {
+pub fn of_failure(failure: &Failure, repeat: &Repeat) -> Value {
     json!({ "seed": failure.seed, "check": failure.check, "detail": failure.detail, "command": repeat.command(failure.seed) })
 }
 
 /// Converts the results of a batch of runs to a JSON object and adds the entries in `more`. The batch's failures are not included.
-pub(crate) fn of_batch<const N: usize>(batch: &Batch, verdict: &Verdict, repeat: &Repeat, more: [(&str, Value); N]) -> Value {
+pub fn of_batch<const N: usize>(batch: &Batch, verdict: &Verdict, repeat: &Repeat, more: [(&str, Value); N]) -> Value {
     let losses = batch.losses.iter().map(
         |loss| json!({ "seed": loss.seed, "records": loss.records, "detail": loss.detail, "command": repeat.command(loss.seed) }),
     );
@@ -93,7 +93,7 @@ pub(crate) fn of_batch<const N: usize>(batch: &Batch, verdict: &Verdict, repeat:
 }
 
 /// Serializes the results of a batch of runs as one line of a results file.
-pub(crate) fn line_of(batch: &Batch) -> String {
+pub fn line_of(batch: &Batch) -> String {
     let some_counts: Map<_, _> =
         batch.counts.iter().filter(|(_, count)| *count > 0).map(|(name, count)| (name.to_owned(), json!(count))).collect();
     let failures = batch.failures.iter().map(|it| json!([it.seed, it.check, it.detail, batch.lengths.get(&it.seed)]));
@@ -183,7 +183,7 @@ struct Line {
 }
 
 /// Parses a line written by [`line_of`].
-pub(crate) fn read_line(text: &str) -> Result<Batch, String> {
+pub fn read_line(text: &str) -> Result<Batch, String> {
     let line: Line = serde_json::from_str(text).map_err(|error| error.to_string())?;
     let mut batch = Batch { done: line.seeds.iter().copied().collect(), ..Batch::default() };
     batch.seeds = batch.done.len() as u64;

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 use tribunal::encoding::read_text;
+use tribunal_console::files;
 
 use super::exercise::Exercise;
 use super::{shop, text};
-use crate::files;
 
 /// The maximum size of an answer file. Answers are short, so a larger file is almost certainly the wrong file.
 const BYTES_MAX: u64 = 1 << 20;

@@ -14,12 +14,12 @@ use tribunal::trace::{Trace, TraceError};
 use tribunal::trial::explore::{Plan, explore};
 use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason};
 use tribunal::trial::{Outcome, Trial};
+use tribunal_console::files::quoted;
 
 use super::answer::StudentAnswer;
 use super::exercise::{Exercise, ExpectedValue, Goal};
 use super::shop::Orders;
 use super::{rust, steps, wanted};
-use crate::files::quoted;
 
 /// The first seed for goals that use many seeds. All students share this seed, so the same answer always gets the same result and
 /// needs to be graded only once.

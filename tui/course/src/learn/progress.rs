@@ -14,8 +14,9 @@
 use std::io;
 use std::path::Path;
 
+use tribunal_console::files;
+
 use super::folder::{self, UnreadableFile};
-use crate::files;
 
 /// The name of the progress file in the student's directory.
 pub const FILE: &str = "tribunal-learn.txt";

@@ -1,9 +1,10 @@
 //! Formats the output of `tribunal learn` as plain text for an 80-column terminal.
 
+use tribunal_console::text::wrapped;
+
 use super::exercise::Exercise;
 use super::grade::{Miss, Report};
 use super::progress::CourseProgress;
-use crate::panes::put::wrapped;
 
 /// The width of the printed text, in columns.
 const WIDTH: usize = 78;

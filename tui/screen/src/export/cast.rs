@@ -48,7 +48,7 @@ pub fn cast(model: &mut Model, steps: &[Step], size: Size, look: Look) -> io::Re
 #[must_use]
 pub fn time_of(model: &Model) -> Duration {
     if let Some(caption) = crate::panes::flow::caption(model) {
-        return Duration::from_millis(crate::scene::plan::reading_time(&caption).unsigned_abs());
+        return Duration::from_millis(tribunal_console::text::reading_time(&caption).unsigned_abs());
     }
     if marker(model).is_some() { TURNING_POINT } else { BEAT }
 }

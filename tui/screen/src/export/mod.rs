@@ -7,8 +7,6 @@ mod ansi;
 mod cast;
 #[cfg(not(target_family = "wasm"))]
 mod moving;
-#[cfg(not(target_family = "wasm"))]
-mod perfetto;
 mod svg;
 mod text;
 
@@ -17,8 +15,6 @@ pub use ansi::ansi;
 pub use cast::{cast, time_of};
 #[cfg(not(target_family = "wasm"))]
 pub use moving::{Shot, moving};
-#[cfg(not(target_family = "wasm"))]
-pub use perfetto::perfetto;
 pub use svg::svg;
 pub use text::text;
 

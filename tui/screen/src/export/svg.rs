@@ -107,7 +107,7 @@ impl StyledText {
         }
         self.columns += self.blanks + 1;
         self.blanks = 0;
-        self.letters.push_str(&crate::markup::content(symbol));
+        self.letters.push_str(&tribunal_console::markup::content(symbol));
     }
 
     /// Writes this span of text as SVG, and appends `gap` if the span is followed by a space.

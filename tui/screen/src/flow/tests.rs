@@ -11,7 +11,6 @@ use tribunal::{Scenario, Step};
 use super::words::width;
 use super::{FlowFrame, FlowOptions, Item, Marker, RecordState, Shape, StepKind};
 use crate::export::Format;
-use crate::scene::{FlowRun, Scene, SceneForm};
 use crate::screen::result::Judgement;
 use crate::screen::{Look, Model, Recording, ScreenMessage, ViewKind, snapshot, update};
 
@@ -325,10 +324,4 @@ lesson = { title = "<i>\u001b[31m", layers = ["keys", "group"] }
         let shown = text(&model, (80, 24));
         assert!(shown.lines().count() == 24 && !shown.contains(['\u{1b}', '\u{202e}']), "{shown}");
     }
-    let (trace, scenario) = (&model.recording.trace, model.recording.scenario.as_deref().expect("it has a scenario"));
-    let svg = &Scene::of_flows(&[FlowRun { trace, scenario, is_as_written: true, selected: None }], SceneForm::File)[0].svg;
-    assert!(
-        svg.contains("&lt;b&gt;&amp;") && !svg.contains("<b>") && !svg.contains("<i>") && !svg.contains(['\u{1b}', '\u{202e}'])
-    );
-    assert_eq!((svg.matches("</svg>").count(), svg.matches("<text").count()), (1, svg.matches("</text>").count()));
 }

@@ -2,8 +2,9 @@
 
 use ratatui_core::style::{Color, Modifier, Style};
 use tribunal::scenario::Layer;
+use tribunal_console::text::wrapped;
 
-use super::put::{Pane, width, wrapped};
+use super::put::{Pane, width};
 use super::targets::ClickTarget;
 use super::view::{ScreenView, ViewText, select_partition};
 use crate::flow::{ArrowState, Fill, FlowFrame, GridPoint, Item, RecordState, Shape, Target, Tone, along};

@@ -10,8 +10,9 @@
 
 use ratatui_core::style::Style;
 use tribunal::ids::ProcessId;
+use tribunal_console::text::wrapped;
 
-use super::put::{Pane, short_name, shortened, wrapped};
+use super::put::{Pane, short_name, shortened};
 use super::targets::ClickTarget;
 use super::text::event_words;
 use super::view::{ScreenView, ViewText};

@@ -3,8 +3,9 @@
 
 use ratatui_core::style::Style;
 use tribunal::guide::{Moment, Question, Reply};
+use tribunal_console::text::wrapped;
 
-use super::put::{Pane, shortened, width, wrapped};
+use super::put::{Pane, shortened, width};
 use crate::screen::guide::QuestionResult;
 use crate::screen::layout::Areas;
 use crate::screen::model::ScreenOverlay;

@@ -3,8 +3,9 @@
 use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::Rect;
 use tribunal::trace::find::Kind;
+use tribunal_console::text::wrapped;
 
-use super::put::{Pane, width, wrapped};
+use super::put::{Pane, width};
 use super::shapes;
 use super::targets::{ClickTarget, Targets};
 use crate::screen::keys::{BINDINGS, KeyContext};

@@ -1,6 +1,8 @@
 //! Draws the history of the followed record, one sentence per step, in place of the explanation pane.
 
-use super::put::{Pane, wrapped};
+use tribunal_console::text::wrapped;
+
+use super::put::Pane;
 use super::targets::ClickTarget;
 use crate::screen::follow::FollowedRecord;
 use crate::screen::{Model, theme};

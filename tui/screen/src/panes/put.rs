@@ -9,6 +9,8 @@ use ratatui_core::style::Style;
 use super::targets::{ClickTarget, Targets};
 use crate::screen::theme;
 
+pub use tribunal_console::text::wrapped;
+
 /// A rectangular part of a buffer. Coordinates are relative to the pane's top-left corner.
 pub struct Pane<'a> {
     buffer: &'a mut Buffer,
@@ -246,34 +248,6 @@ pub fn short_time(us: u64) -> String {
         1_000_000..10_000_000 => format!("{}.{:02}s", us / 1_000_000, us / 10_000 % 100),
         _ => format!("{}s", us / 1_000_000),
     }
-}
-
-/// Wraps text into lines of at most `most` columns, breaking at spaces where possible.
-#[must_use]
-pub fn wrapped(text: &str, most: i32) -> Vec<String> {
-    let most = usize::try_from(most).unwrap_or(0).max(1);
-    let mut lines = Vec::new();
-    let mut line = String::new();
-    for word in text.split_whitespace() {
-        let taken = line.chars().count();
-        let space = usize::from(taken > 0);
-        if taken > 0 && taken + space + word.chars().count() > most {
-            lines.push(std::mem::take(&mut line));
-        }
-        if !line.is_empty() {
-            line.push(' ');
-        }
-        for glyph in word.chars() {
-            if line.chars().count() >= most {
-                lines.push(std::mem::take(&mut line));
-            }
-            line.push(glyph);
-        }
-    }
-    if !line.is_empty() {
-        lines.push(line);
-    }
-    lines
 }
 
 /// Returns `?` in place of any character that is not exactly one column wide.

@@ -3,8 +3,9 @@
 use tribunal::check::loss::advice;
 use tribunal::time::Duration;
 use tribunal::trace::story::Link;
+use tribunal_console::text::wrapped;
 
-use super::put::{Pane, wrapped};
+use super::put::Pane;
 use super::targets::ClickTarget;
 use crate::screen::{Model, theme};
 

@@ -1,9 +1,10 @@
 //! The Story view, which lists all key events as text. On a wide screen, the logs appear next to the text.
 
 use tribunal::ids::{ProcessId, Step};
+use tribunal_console::text::wrapped;
 
 use super::lanes;
-use super::put::{Pane, wrapped};
+use super::put::Pane;
 use super::targets::ClickTarget;
 use super::view::{ScreenView, ViewText};
 use crate::screen::lines::StoryLine;

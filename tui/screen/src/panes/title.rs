@@ -1,7 +1,9 @@
 //! Draws the title bar, which shows the view tabs and the command that reproduces the frame. On a narrow screen, the command moves
 //! to the timeline's heading. A long command is shown in its own rows.
 
-use super::put::{Pane, shortened, width, wrapped};
+use tribunal_console::text::wrapped;
+
+use super::put::{Pane, shortened, width};
 use crate::screen::{Model, ViewKind, theme};
 
 /// The minimum screen height at which a long command gets separate rows.

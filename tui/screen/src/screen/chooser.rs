@@ -9,11 +9,11 @@ use ratatui_core::layout::Rect;
 use ratatui_core::terminal::Terminal;
 use ratatui_crossterm::CrosstermBackend;
 use tribunal::event::counted;
+use tribunal_console::stories::{Choice, StoryGroup, summary};
 
 use super::terminal::TerminalGuard;
 use super::theme::{self, Look};
 use crate::panes::put::{self, Pane};
-use crate::stories::{Choice, StoryGroup, summary};
 
 /// The height of the description area: a blank row, a heading, five lines of text and another blank row.
 const STORY_ROWS: i32 = 8;

@@ -10,13 +10,12 @@ use tribunal::scenario::Scenario;
 use tribunal::sim::host::RunSummary;
 use tribunal::trace::diff::first_difference;
 use tribunal::trial::what_if::{Argument, Change};
+use tribunal_console::files::quoted;
 
 use super::compare::RunComparison;
 use super::guide::GuideState;
 use super::record::{self, TooLong};
-use super::settings;
-use super::{Model, Recording, ViewKind};
-use crate::files::quoted;
+use super::{Model, Recording, ViewKind, settings};
 
 /// A run with the user's changes, paired with the original run.
 #[derive(Clone, Debug)]

@@ -22,7 +22,6 @@ pub mod model;
 mod of_run;
 pub mod offers;
 mod overlay;
-pub mod position;
 pub mod prove;
 pub mod record;
 pub mod recording;
@@ -47,6 +46,7 @@ pub use recording::{CheckFinding, Expected, Recording};
 #[cfg(not(target_family = "wasm"))]
 pub use terminal::run;
 pub use theme::Look;
+pub use tribunal_console::position;
 pub use update::update;
 
 use crate::export::Format;

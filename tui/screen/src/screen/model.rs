@@ -17,11 +17,11 @@ use tribunal::trace::fold;
 use tribunal::trace::story::{Story, story};
 use tribunal::trace::view::{GroupView, PartitionView};
 use tribunal::trial::doom::Doom;
+use tribunal_console::position::{RunPosition, read_position};
 
 use super::follow::FollowedRecord;
 use super::fork::Fork;
 use super::guide::GuideState;
-use super::position::{RunPosition, read_position};
 use super::recording::{RecordedPartition, Recording};
 use super::what_if::Menu;
 pub use crate::panes::ViewKind;

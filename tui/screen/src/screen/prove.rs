@@ -7,12 +7,12 @@ use std::sync::Arc;
 use tribunal::event::counted;
 use tribunal::trial::doom::doom_until;
 use tribunal::trial::shrink::{Goal, shrink};
+use tribunal_console::files::quoted;
 
 use super::Model;
 use super::model::ScreenEffect;
 use super::record::{self, TooLong};
 use super::recording::CheckFinding;
-use crate::files::quoted;
 
 /// The number of reruns from each sampled point in time.
 const FUTURES: u64 = 20;

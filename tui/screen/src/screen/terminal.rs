@@ -99,7 +99,7 @@ fn carry_out(effect: ScreenEffect, model: &mut Model, terminal: &mut Terminal<Cr
             let _ = progress("rerunning with different random choices (press any key to stop)".to_owned());
             model.find_doom(&mut progress)
         }
-        ScreenEffect::Save { name, text } => match crate::files::create(&name, &text) {
+        ScreenEffect::Save { name, text } => match tribunal_console::files::create(&name, &text) {
             Ok(file) => format!("saved; use `tribunal run {file}` or `tribunal watch {file}`"),
             Err(error) => format!("cannot write {name}.toml: {error}"),
         },

@@ -317,9 +317,10 @@ fn ansi16(colour: Color) -> Color {
 }
 
 /// Returns the WCAG contrast ratio of two colors.
-#[cfg(test)]
+#[doc(hidden)]
+#[must_use]
 #[allow(clippy::float_arithmetic, reason = "luminance is a real number, and only tests use this function")]
-pub(crate) fn contrast(one: Color, other: Color) -> f64 {
+pub fn contrast(one: Color, other: Color) -> f64 {
     let luminance = |colour: Color| {
         let Color::Rgb(red, green, blue) = colour else { return 0.0 };
         let part = |value: u8| {

@@ -3,15 +3,14 @@
 //! Each cluster is a separate simulation with a separate trace and a dedicated [`thread`]. The clusters share one clock, and a
 //! fault on the link between them affects both.
 
-pub(super) mod thread;
+pub mod thread;
 
 use std::path::{Path, PathBuf};
 
 use tribunal::scenario::Scenario;
+use tribunal_console::problem::Problem;
+use tribunal_console::source;
 use tribunal_serve::Advertised;
-
-use super::problem::Problem;
-use super::source;
 
 /// The default difference between the port numbers of the first cluster and the second cluster. The gap is larger than the maximum
 /// number of brokers, so the ports do not overlap.
@@ -19,17 +18,17 @@ const PORT_STEP: u16 = 100;
 
 /// The port on which a cluster's brokers listen, and the address that they advertise to clients.
 #[derive(Clone, Debug)]
-pub(super) struct ClusterAddress {
-    pub(super) port: u16,
-    pub(super) advertised: Option<Advertised>,
+pub struct ClusterAddress {
+    pub port: u16,
+    pub advertised: Option<Advertised>,
 }
 
-pub(super) fn read(first: &str, second: &str) -> Result<[Scenario; 2], Problem> {
+pub fn read(first: &str, second: &str) -> Result<[Scenario; 2], Problem> {
     Ok(Scenario::read_pair(&[source::find_file(first)?, source::find_file(second)?])?)
 }
 
 /// Returns the address of a single cluster. Returns an error if the options specify addresses for several clusters.
-pub(super) fn single_address(ports: &[u16], advertised: &[Advertised]) -> Result<ClusterAddress, Problem> {
+pub fn single_address(ports: &[u16], advertised: &[Advertised]) -> Result<ClusterAddress, Problem> {
     let help = "to run two clusters, pass two scenarios, such as west.toml east.toml";
     match (ports, advertised) {
         ([port], [] | [_]) => Ok(ClusterAddress { port: *port, advertised: advertised.first().cloned() }),
@@ -40,7 +39,7 @@ pub(super) fn single_address(ports: &[u16], advertised: &[Advertised]) -> Result
 
 /// Returns the addresses of two clusters. Returns an error if the options do not describe two clusters or if the clusters' ports
 /// overlap.
-pub(super) fn addresses(pair: &[Scenario; 2], ports: &[u16], advertised: &[Advertised]) -> Result<[ClusterAddress; 2], Problem> {
+pub fn addresses(pair: &[Scenario; 2], ports: &[u16], advertised: &[Advertised]) -> Result<[ClusterAddress; 2], Problem> {
     let [west, east] = pair;
     let (first, second) = match *ports {
         [0] => (0, 0),
@@ -77,7 +76,7 @@ pub(super) fn addresses(pair: &[Scenario; 2], ports: &[u16], advertised: &[Adver
 
 /// Inserts a cluster's name into a file name that was given for both clusters. For example, `outage.trace` becomes
 /// `outage-west.trace`.
-pub(super) fn file_of(file: &Path, cluster: &str) -> PathBuf {
+pub fn file_of(file: &Path, cluster: &str) -> PathBuf {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     let extensions = name.char_indices().skip(1).find(|(_, letter)| *letter == '.').map_or(name.len(), |(at, _)| at);
     let (stem, extensions) = name.split_at(extensions);
@@ -85,7 +84,7 @@ pub(super) fn file_of(file: &Path, cluster: &str) -> PathBuf {
 }
 
 /// Prefixes each line of `text` with the name of the cluster.
-pub(super) fn labelled(cluster: &str, text: &str) -> String {
+pub fn labelled(cluster: &str, text: &str) -> String {
     text.lines().map(|line| format!("{cluster}: {line}")).collect::<Vec<_>>().join("\n")
 }
 

@@ -12,12 +12,11 @@ use tribunal::event::FaultIndex;
 use tribunal::live::Live;
 use tribunal::scenario::Scenario;
 use tribunal::time::Instant;
+use tribunal_console::problem::Problem;
 use tribunal_serve::{Caller, Host, Opened, OtherCluster};
 
-use crate::commands::problem::Problem;
-
 /// The state of a cluster, owned by the cluster's thread.
-pub(in crate::commands) trait Hosted: 'static {
+pub trait Hosted: 'static {
     fn live(&mut self) -> &mut Live;
 }
 
@@ -43,7 +42,7 @@ impl<S> JobQueue<S> {
 }
 
 /// One cluster's end of the link between two clusters.
-pub(in crate::commands) struct LineEnd {
+pub struct LineEnd {
     name: String,
     other: String,
     is_crossed: Arc<AtomicBool>,
@@ -53,7 +52,7 @@ pub(in crate::commands) struct LineEnd {
 
 impl LineEnd {
     /// Waits until the other cluster has also started, and then links `host` to it. `now` is this cluster's simulated time.
-    pub(in crate::commands) fn connect(self, host: &mut Host, now: Instant) {
+    pub fn connect(self, host: &mut Host, now: Instant) {
         let Self { name, other, is_crossed, on_fault, clocks: (tell, hear) } = self;
         let own = (std::time::Instant::now(), now);
         // If the other cluster failed to start, it sends nothing, and the command exits with that cluster's error.
@@ -63,9 +62,9 @@ impl LineEnd {
     }
 }
 
-pub(in crate::commands) struct ClusterThread<S> {
-    pub(in crate::commands) name: String,
-    pub(in crate::commands) opened: Opened,
+pub struct ClusterThread<S> {
+    pub name: String,
+    pub opened: Opened,
     /// Whether an application has used the link in either direction. Both clusters share this flag.
     is_crossed: Arc<AtomicBool>,
     is_over: Arc<AtomicBool>,
@@ -89,7 +88,7 @@ impl<S> Drop for Worker<S> {
 /// Starts both clusters. Each function in `starts` runs on its cluster's thread, because a session cannot move between threads.
 ///
 /// Returns the error of the first cluster that fails to start.
-pub(in crate::commands) fn start_both<S: Hosted, F>(pair: &[Scenario; 2], starts: [F; 2]) -> Result<[ClusterThread<S>; 2], Problem>
+pub fn start_both<S: Hosted, F>(pair: &[Scenario; 2], starts: [F; 2]) -> Result<[ClusterThread<S>; 2], Problem>
 where
     F: FnOnce(LineEnd) -> Result<(S, Opened), Problem> + Send + 'static,
 {
@@ -169,23 +168,23 @@ fn run<S: Hosted>(mut state: S, caller: &Caller, jobs: &Receiver<Job<S>>, is_ove
 
 impl<S> ClusterThread<S> {
     /// Executes `job` on the cluster's thread and waits for the result. Returns an error if the thread has exited.
-    pub(in crate::commands) fn ask<R: Send + 'static>(&self, job: impl FnOnce(&mut S) -> R + Send + 'static) -> Result<R, Problem> {
+    pub fn ask<R: Send + 'static>(&self, job: impl FnOnce(&mut S) -> R + Send + 'static) -> Result<R, Problem> {
         let (done, result) = sync_channel(1);
         self.worker.queue.push(Some(Box::new(move |state: &mut S| drop(done.send(job(state))))));
         result.recv().map_err(|_| Problem::new(format!("cluster {} has stopped", self.name)))
     }
 
     /// Returns whether the cluster has stopped and cannot continue.
-    pub(in crate::commands) fn is_over(&self) -> bool {
+    pub fn is_over(&self) -> bool {
         self.is_over.load(Ordering::Relaxed) || self.worker.thread.as_ref().is_none_or(JoinHandle::is_finished)
     }
 
-    pub(in crate::commands) fn is_line_crossed(&self) -> bool {
+    pub fn is_line_crossed(&self) -> bool {
         self.is_crossed.load(Ordering::Relaxed)
     }
 }
 
 /// Parks the main thread until it is woken or until the clusters need to be polled again.
-pub(in crate::commands) fn rest() {
+pub fn rest() {
     std::thread::park_timeout(std::time::Duration::from_millis(100));
 }

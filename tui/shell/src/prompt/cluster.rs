@@ -8,12 +8,12 @@ use tribunal::error::ErrorCode;
 use tribunal::ids::ProcessId;
 use tribunal::live::Live;
 use tribunal::scenario::Scenario;
+use tribunal_console::files::CommandPaths;
 
 use super::delays::IsrByPartition;
 use super::error::CommandError;
 use super::faults::ActiveFault;
 use super::members::StayingConsumer;
-use crate::files::CommandPaths;
 
 pub(super) struct PromptCluster {
     pub(super) live: Live,

@@ -4,10 +4,10 @@ use std::io;
 use std::path::Path;
 
 use tribunal::trial::Trial;
+use tribunal_console::files::replace;
 
 use super::cluster::PromptCluster;
 use super::error::CommandError;
-use crate::files::replace;
 
 /// Saves the session and reports whether its run would fail.
 pub(super) fn save(cluster: &mut PromptCluster, file: &Path) -> Result<String, CommandError> {

@@ -62,7 +62,7 @@ impl PromptSession {
 
     /// Prevents `save` from overwriting the inputs and outputs of the command that runs this session.
     #[doc(hidden)]
-    pub fn protect(&mut self, paths: crate::files::CommandPaths) {
+    pub fn protect(&mut self, paths: tribunal_console::files::CommandPaths) {
         self.cluster.paths = paths;
     }
 

@@ -4,21 +4,13 @@ use super::error::CommandError;
 
 /// Splits a line into words and drops any trailing comment. Returns an error if a quote is not closed.
 pub(super) fn split(line: &str) -> Result<Vec<String>, CommandError> {
-    let mut words = Vec::new();
-    let mut word: Option<String> = None;
-    let mut letters = line.chars();
-    while let Some(letter) = letters.next() {
-        match letter {
-            '\'' | '"' => word.get_or_insert_default().push_str(&quoted(&mut letters, letter)?),
-            '\\' => word.get_or_insert_default().extend(letters.next()),
-            // As in a POSIX shell, `#` inside a word is an ordinary character.
-            '#' if word.is_none() => break,
-            blank if blank.is_whitespace() => words.extend(word.take()),
-            letter => word.get_or_insert_default().push(letter),
-        }
-    }
-    words.extend(word);
-    Ok(words)
+    let line = line.trim_end_matches('\r');
+    // A backslash at the end of a line is a continuation that nothing follows.
+    let words = shlex::split(line).or_else(|| shlex::split(line.strip_suffix('\\')?));
+    words.ok_or_else(|| {
+        let quote = if shlex::split(&format!("{line} '")).is_some() { '\'' } else { '"' };
+        CommandError::invalid(format!("missing closing quote ({quote})"))
+    })
 }
 
 /// Splits a line into words as the shell does. Returns `None` if a quote is not closed.
@@ -37,23 +29,6 @@ pub(super) fn here_document(line: &str) -> (&str, Option<String>) {
     let word = ['\'', '"'].iter().find_map(|quote| word.strip_prefix(*quote)?.strip_suffix(*quote)).unwrap_or(word);
     let is_delimiter = !word.is_empty() && word.chars().all(|letter| letter.is_alphanumeric() || letter == '_');
     if is_delimiter { (before, Some(word.to_owned())) } else { (line, None) }
-}
-
-/// Reads up to the closing quote. Inside double quotes, a backslash escapes a quote, a backslash, a dollar sign or a backtick.
-fn quoted(letters: &mut std::str::Chars<'_>, quote: char) -> Result<String, CommandError> {
-    let mut text = String::new();
-    while let Some(letter) = letters.next() {
-        match letter {
-            letter if letter == quote => return Ok(text),
-            '\\' if quote == '"' => match letters.next() {
-                Some(escaped @ ('"' | '\\' | '$' | '`')) => text.push(escaped),
-                Some(other) => text.extend(['\\', other]),
-                None => text.push('\\'),
-            },
-            letter => text.push(letter),
-        }
-    }
-    Err(CommandError::invalid(format!("missing closing quote ({quote})")))
 }
 
 #[cfg(test)]
@@ -80,7 +55,10 @@ mod tests {
         assert_eq!(words("produce payments --key Alice \"Made a payment of $200 to Bob\"").len(), 5);
         assert_eq!(words(r#"a'b c'd "" "x\"y" z\ w # no more"#), ["ab cd", "", "x\"y", "z w"]);
         assert_eq!(words("it#is one"), ["it#is", "one"]);
-        assert!(split("a \"b").is_err());
+        assert_eq!(words("a b \\\r"), ["a", "b"]);
+        for (line, quote) in [("a \"it's", '"'), ("a 'b\"", '\'')] {
+            assert_eq!(split(line).expect_err("a quote is open").to_string(), format!("missing closing quote ({quote})"));
+        }
         assert!(words("   ").is_empty());
     }
 }

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use tribunal_tui::prompt::{Completer, LineReply, PromptSession};
+use tribunal_console::problem::Problem;
 
-use crate::commands::problem::Problem;
+use crate::prompt::{Completer, LineReply, PromptSession};
 
-pub(super) trait Console {
+pub trait Console {
     /// Runs the clusters for a while, returning early if the thread is woken.
     fn serve(&mut self) -> Result<(), Problem>;
     /// Returns the reason why the clusters cannot continue, or `None` if they are still running.

@@ -11,14 +11,14 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 
+use crate::prompt::{AfterLine, LineReply};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
+use tribunal_console::problem::Problem;
 use tribunal_serve::Caller;
 use tribunal_serve::security::ControlToken;
-use tribunal_tui::prompt::{AfterLine, LineReply};
 
 use super::console::Console;
-use crate::commands::problem::Problem;
 
 /// The maximum length of a request line, in bytes.
 const LINE_MAX: u64 = 1 << 20;
@@ -37,10 +37,10 @@ enum ControlOrder {
 type Asked = (ControlOrder, SyncSender<String>);
 
 /// The control port, which collects the commands from all connections.
-pub(super) struct Control {
+pub struct Control {
     orders: Receiver<Asked>,
     /// The TCP address or socket path on which the control port listens.
-    pub(super) address: String,
+    pub address: String,
     /// The path of the Unix socket, which is removed when the program exits.
     #[cfg(unix)]
     file: Option<std::path::PathBuf>,
@@ -59,7 +59,7 @@ impl Control {
     /// Listens on a port of 127.0.0.1 or on a new Unix socket. If `token` is set, every request must contain that token.
     ///
     /// Returns an error if the port is in use or the socket file already exists.
-    pub(super) fn open(address: &str, token: Option<ControlToken>, caller: &Caller) -> Result<Self, Problem> {
+    pub fn open(address: &str, token: Option<ControlToken>, caller: &Caller) -> Result<Self, Problem> {
         let (sender, orders) = channel();
         let failed = |why: std::io::Error| Problem::new(format!("--control {address}: {why}"));
         if let Ok(port) = address.parse::<u16>() {
@@ -90,7 +90,7 @@ impl Control {
     }
 
     /// Executes the pending control commands. Returns `false` if the program should exit.
-    pub(super) fn obey(&self, session: &mut dyn Console) -> bool {
+    pub fn obey(&self, session: &mut dyn Console) -> bool {
         while let Ok((order, answer)) = self.orders.try_recv() {
             let reply = match order {
                 ControlOrder::Command(line) => session.execute(&line),

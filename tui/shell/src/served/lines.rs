@@ -3,14 +3,14 @@
 use std::io::IsTerminal as _;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 
+use crate::prompt::Completer;
 use tribunal_serve::Caller;
-use tribunal_tui::prompt::Completer;
 
-use super::super::shell::edit::{Edited, LineEditor};
-use super::super::shell::input::{NextLine, PipedLines};
 use super::console::Console;
+use crate::edit::{Edited, LineEditor};
+use crate::input::{NextLine, PipedLines};
 
-pub(super) enum ConsoleLine {
+pub enum ConsoleLine {
     /// A line of input, without its line ending.
     Text(String),
     /// The reason why a line cannot be executed. Later lines are not affected.
@@ -18,7 +18,7 @@ pub(super) enum ConsoleLine {
     End,
 }
 
-pub(super) struct ConsoleLines {
+pub struct ConsoleLines {
     lines: Option<Receiver<ConsoleLine>>,
     /// The channel that carries the next prompt and its tab completer, if the input is a terminal. The prompt is sent after the
     /// reply to the previous line has been printed.
@@ -40,7 +40,7 @@ impl Drop for ConsoleLines {
 }
 
 impl ConsoleLines {
-    pub(super) fn none() -> Self {
+    pub fn none() -> Self {
         Self {
             lines: None,
             prompts: None,
@@ -51,7 +51,7 @@ impl ConsoleLines {
 
     /// Starts reading standard input.
     #[allow(clippy::disallowed_methods, reason = "the thread only waits for input, so runs stay deterministic")]
-    pub(super) fn read(caller: &Caller, session: &dyn Console) -> Self {
+    pub fn read(caller: &Caller, session: &dyn Console) -> Self {
         let (sender, lines) = channel();
         let caller = caller.clone();
         let is_terminal = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
@@ -78,21 +78,21 @@ impl ConsoleLines {
         read
     }
 
-    pub(super) fn is_terminal(&self) -> bool {
+    pub fn is_terminal(&self) -> bool {
         self.prompts.is_some()
     }
 
-    pub(super) fn next(&mut self) -> Option<ConsoleLine> {
+    pub fn next(&mut self) -> Option<ConsoleLine> {
         self.lines.as_ref().and_then(|lines| lines.try_recv().ok())
     }
 
     /// Shows the next prompt. Call this method after printing the reply to a line.
-    pub(super) fn answered(&self, session: &dyn Console) {
+    pub fn answered(&self, session: &dyn Console) {
         self.next_prompt(session)();
     }
 
     /// Returns a function that shows the next prompt and can be called from any thread.
-    pub(super) fn next_prompt(&self, session: &dyn Console) -> impl FnOnce() + Send + use<> {
+    pub fn next_prompt(&self, session: &dyn Console) -> impl FnOnce() + Send + use<> {
         let prompt = self.prompts.clone().map(|prompts| (prompts, session.next_prompt()));
         move || {
             if let Some((prompts, next)) = prompt {

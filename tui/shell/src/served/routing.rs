@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
-use tribunal_tui::files::quoted;
-use tribunal_tui::prompt::split_words;
+use tribunal_console::files::quoted;
 
-use crate::commands::pair::file_of;
+use crate::prompt::split_words;
+
+use crate::pair::file_of;
 
 /// The commands whose arguments are all processes.
 const OF_PROCESSES: [&str; 6] = ["crash", "power-off", "restart", "stop", "pause", "resume"];
@@ -17,14 +18,14 @@ const OF_CLOCKS: [&str; 2] = ["skew", "drift"];
 const OF_NEITHER: [&str; 5] = ["wait", "step", "help", "quit", "exit"];
 
 #[derive(Clone, Debug)]
-pub(super) struct Router {
-    pub(super) names: [String; 2],
+pub struct Router {
+    pub names: [String; 2],
     /// The comma-separated broker addresses of each cluster.
-    pub(super) bootstraps: [String; 2],
+    pub bootstraps: [String; 2],
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Route {
+pub enum Route {
     /// The index of one cluster and the line to send to it. The reply is shown unchanged.
     One(usize, String),
     /// The index of each affected cluster and the line to send to it. Each reply is labeled with its cluster's name.
@@ -33,7 +34,7 @@ pub(super) enum Route {
 
 impl Router {
     /// Routes a line. Returns an error if the line does not identify a cluster.
-    pub(super) fn route(&self, line: &str) -> Result<Route, String> {
+    pub fn route(&self, line: &str) -> Result<Route, String> {
         let (first, rest) = line.trim_start().split_once(char::is_whitespace).unwrap_or((line.trim(), ""));
         if let Some(index) = self.index_of(first) {
             return Ok(Route::One(index, rest.to_owned()));
@@ -62,7 +63,7 @@ impl Router {
     }
 
     /// Routes a fault that is given as the keys of a `[[faults]]` table.
-    pub(super) fn route_fault(&self, keys: &str) -> Result<Vec<(usize, String)>, String> {
+    pub fn route_fault(&self, keys: &str) -> Result<Vec<(usize, String)>, String> {
         let [west, east] = &self.names;
         let has = |text: String| ['"', '\''].iter().any(|quote| keys.contains(&text.replace('"', &quote.to_string())));
         let named = |form: fn(&str) -> String| -> Vec<usize> { (0..2).filter(|index| has(form(self.name(*index)))).collect() };
@@ -81,7 +82,7 @@ impl Router {
         }
     }
 
-    pub(super) fn name(&self, index: usize) -> &str {
+    pub fn name(&self, index: usize) -> &str {
         self.names.get(index).map_or("", String::as_str)
     }
 
@@ -156,7 +157,7 @@ impl Router {
     }
 
     /// Returns the section that is appended to the output of `help`.
-    pub(super) fn help(&self) -> String {
+    pub fn help(&self) -> String {
         let [west, east] = &self.names;
         [
             (format!("{west} topics list"), "run any command in one cluster"),

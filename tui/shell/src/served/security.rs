@@ -7,14 +7,13 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use tribunal::live::{ClusterText, Live};
 use tribunal::scenario::{Scenario, is_user_name};
+use tribunal_console::files::{CommandPaths, OutputKind};
+use tribunal_console::output;
+use tribunal_console::problem::Problem;
 use tribunal_serve::security::{ControlToken, MECHANISMS_KEY, OAUTHBEARER, Protected, Protection, Protocol, UserFiles};
-use tribunal_tui::files::{CommandPaths, OutputKind};
-
-use crate::commands::output;
-use crate::commands::problem::Problem;
 
 #[derive(Args, Clone, Debug)]
-pub(super) struct SecurityOptions {
+pub struct SecurityOptions {
     /// Enable TLS, and write the certificates and client configurations to this directory. If there are users, the protocol is
     /// SASL_SSL and their passwords are written to the same directory.
     #[arg(long, value_name = "DIRECTORY")]
@@ -32,19 +31,19 @@ pub(super) struct SecurityOptions {
 }
 
 /// Parses a user name. Returns an empty string for an invalid name, so that clap does not echo a value that may contain a password.
-pub(in crate::commands) fn user_name(text: &str) -> Result<String, std::convert::Infallible> {
+pub fn user_name(text: &str) -> Result<String, std::convert::Infallible> {
     Ok(if is_user_name(text) && text != tribunal::security::ANONYMOUS { text.to_owned() } else { String::new() })
 }
 
 /// Returns an error if [`user_name`] rejected the name.
-pub(in crate::commands) fn check_name(name: &str) -> Result<(), Problem> {
+pub fn check_name(name: &str) -> Result<(), Problem> {
     let help = "a user name starts with a letter, followed by letters, digits, `_`, `-` or `.`; passwords are read from \
      files, never from the command line";
     if name.is_empty() { Err(Problem::with_help("--user requires a valid user name", help)) } else { Ok(()) }
 }
 
 /// Returns the names of the scenario's users that can authenticate.
-pub(in crate::commands) fn users_of(scenario: Option<&Scenario>) -> Vec<&str> {
+pub fn users_of(scenario: Option<&Scenario>) -> Vec<&str> {
     let users = scenario.into_iter().flat_map(|scenario| &scenario.security.users);
     users.filter(|user| user.can_log_in()).map(|user| user.name.as_str()).collect()
 }
@@ -52,18 +51,18 @@ pub(in crate::commands) fn users_of(scenario: Option<&Scenario>) -> Vec<&str> {
 impl SecurityOptions {
     /// Returns the options for one of two clusters. Each cluster keeps its certificates and passwords in a subdirectory named after
     /// it.
-    pub(super) fn of_cluster(&self, name: &str) -> Self {
+    pub fn of_cluster(&self, name: &str) -> Self {
         let own = |folder: &Option<PathBuf>| folder.as_ref().map(|folder| folder.join(name));
         Self { tls: own(&self.tls), passwords: own(&self.passwords), ..self.clone() }
     }
 
     /// Returns the directory of credentials, or `None` if the cluster is not secured.
-    pub(super) fn folder(&self) -> Option<&PathBuf> {
+    pub fn folder(&self) -> Option<&PathBuf> {
         self.tls.as_ref().or(self.passwords.as_ref())
     }
 
     /// Adds the credential files and client configurations to `paths`.
-    pub(super) fn declare_outputs(&self, paths: CommandPaths, scenario: Option<&Scenario>) -> Result<CommandPaths, Problem> {
+    pub fn declare_outputs(&self, paths: CommandPaths, scenario: Option<&Scenario>) -> Result<CommandPaths, Problem> {
         let Some(folder) = self.folder() else { return Ok(paths) };
         let users = users_of(scenario).into_iter().chain(self.user.iter().map(String::as_str)).map(Some);
         let files = users.chain([None]).flat_map(|user| {
@@ -78,7 +77,7 @@ impl SecurityOptions {
 
     /// Adds the users given with `--user` to the cluster, and returns the cluster with the security settings of its ports. Returns
     /// an error if there are users but no directory for their credentials, or if authentication is enabled without users.
-    pub(super) fn apply(
+    pub fn apply(
         &self,
         mut cluster: ClusterText,
         scenario: Option<&Scenario>,
@@ -116,7 +115,7 @@ impl SecurityOptions {
 }
 
 /// Returns the warning, if any, to print when other machines can reach the ports.
-pub(super) fn warning(Protected { protocol, users, .. }: &Protected, live: &Live, host: &str) -> Option<String> {
+pub fn warning(Protected { protocol, users, .. }: &Protected, live: &Live, host: &str) -> Option<String> {
     if protocol.is_open_to_all() {
         return Some(format!("warning: anyone who can reach {host} can read and write records"));
     }
@@ -133,7 +132,7 @@ pub(super) fn warning(Protected { protocol, users, .. }: &Protected, live: &Live
 
 /// Returns a summary such as `security: SASL_SSL for alice, bob; client configuration: certs/alice.properties (Java),
 /// certs/alice.conf (librdkafka)`.
-pub(super) fn described(Protected { protocol, users, .. }: &Protected, folder: &Path) -> String {
+pub fn described(Protected { protocol, users, .. }: &Protected, folder: &Path) -> String {
     let files = UserFiles::of(folder, users.first().map(String::as_str));
     let who = match (protocol, users.join(", ")) {
         (Protocol::Ssl, _) => "without users".to_owned(),

@@ -2,15 +2,15 @@
 
 use std::path::Path;
 
+use crate::prompt::{AfterLine, Completer, LineReply, PromptSession};
 use tribunal::live::Live;
-use tribunal_tui::prompt::{AfterLine, Completer, LineReply, PromptSession};
+use tribunal_console::problem::Problem;
 
 use super::console::Console;
 use super::routing::{Route, Router};
 use super::{print_notes, print_refusals};
-use crate::commands::pair::labelled;
-use crate::commands::pair::thread::{ClusterThread, Hosted, rest};
-use crate::commands::problem::Problem;
+use crate::pair::labelled;
+use crate::pair::thread::{ClusterThread, Hosted, rest};
 
 impl Hosted for PromptSession {
     fn live(&mut self) -> &mut Live {
@@ -18,8 +18,8 @@ impl Hosted for PromptSession {
     }
 }
 
-pub(super) struct TwoClusters {
-    pub(super) clusters: [ClusterThread<PromptSession>; 2],
+pub struct TwoClusters {
+    pub clusters: [ClusterThread<PromptSession>; 2],
     router: Router,
     /// The index of the cluster that received the last line.
     last: usize,
@@ -30,7 +30,7 @@ pub(super) struct TwoClusters {
 }
 
 impl TwoClusters {
-    pub(super) fn of(clusters: [ClusterThread<PromptSession>; 2]) -> Self {
+    pub fn of(clusters: [ClusterThread<PromptSession>; 2]) -> Self {
         let names = clusters.each_ref().map(|cluster| cluster.name.clone());
         let bootstraps = clusters.each_ref().map(|cluster| cluster.opened.bootstrap.clone());
         Self { clusters, router: Router { names, bootstraps }, last: 0, is_continued: false, beginning: String::new() }

@@ -4,8 +4,7 @@
 use tribunal::event::FaultIndex;
 use tribunal::live::Live;
 use tribunal::scenario::{AnswerSpec, FaultAction, Scenario};
-
-use crate::commands::problem::Problem;
+use tribunal_console::problem::Problem;
 
 /// Validates the option and converts it to the scenario syntax. Returns an error message if the option is invalid.
 pub(super) fn read(text: &str) -> Result<String, String> {

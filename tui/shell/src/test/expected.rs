@@ -3,9 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use tribunal::encoding::read_text;
+use tribunal_console::problem::Problem;
 use tribunal_serve::application::Contents;
-
-use crate::commands::problem::Problem;
 
 /// The maximum size of an `--expect` file, in bytes.
 const FILE_MAX: u64 = 1 << 30;

@@ -26,14 +26,14 @@ use tribunal::live::{ClusterText, Live};
 use tribunal::scenario::{Scenario, When};
 use tribunal::time::{Duration, Timestamp};
 use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason, Requirements, Verdict};
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::{output, source};
 use tribunal_serve::application::{Seen, TopicRecords, Watched};
 use tribunal_serve::{Advertised, Caller, Listen, Opened};
 
-use super::pair::thread::LineEnd;
-use super::pair::{self, ClusterAddress};
-use super::problem::Problem;
-use super::serve::{print_refusals, without_effect};
-use super::{ExitVerdict, output, replay, source};
+use crate::pair::thread::LineEnd;
+use crate::pair::{self, ClusterAddress};
+use crate::served::{print_refusals, without_effect};
 use answers::HarmedAnswers;
 use expected::{Count, Each, LastValues, Wanted};
 use process::{Application, End, Interrupt};
@@ -47,7 +47,7 @@ use two::TwoTests;
 /// every fault fired.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "Example: tribunal test outage.toml -- python3 packer.py")]
-pub(crate) struct Test {
+pub struct Test {
     /// The scenario that defines the cluster, its topics and its faults. The scenario's clients are not started. Defaults to three
     /// brokers and no faults.
     scenario: Option<String>,
@@ -183,7 +183,7 @@ impl UnderTest {
 }
 
 impl Test {
-    pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
+    pub fn execute(&self) -> Result<ExitVerdict, Problem> {
         if let (Some(first), Some(second)) = (&self.scenario, &self.second) {
             let two = TwoTests::of(self, first, second)?;
             return self.repeat(|round, interrupt| two.run(round, interrupt));
@@ -364,7 +364,7 @@ impl Test {
         if let (Some(file), Some(recorded)) = (&self.session, live.finish_recording()) {
             let recorded = recorded.map_err(Problem::new)?;
             if !self.json {
-                output::line(&replay::recorded(file, recorded))?;
+                output::line(&source::saved_session(file, recorded))?;
             }
         }
         Ok(())

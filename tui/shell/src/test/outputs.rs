@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use tribunal_tui::files::{CommandPaths, OutputKind};
+use tribunal_console::files::{CommandPaths, OutputKind};
+use tribunal_console::problem::Problem;
 
 use super::Test;
-use crate::commands::problem::Problem;
 
 impl Test {
     /// Checks the output paths in `clusters`, which holds the options of each cluster in this test.

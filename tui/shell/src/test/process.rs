@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use tribunal_console::problem::Problem;
 use tribunal_serve::Caller;
 
 use super::foreground::Foreground;
-use crate::commands::problem::Problem;
 
 /// The interval at which the application's status is polled. The cluster keeps running in the meantime.
 const LOOK_EVERY: Duration = Duration::from_millis(5);

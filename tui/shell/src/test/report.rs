@@ -8,12 +8,12 @@ use serde_json::{Value, json};
 use tribunal::check::Account;
 use tribunal::event::counted;
 use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason, Requirement, Verdict};
+use tribunal_console::output::in_line;
+use tribunal_console::{json, verdict};
 use tribunal_serve::application::Findings;
 
 use super::answers::HarmedAnswers;
 use super::process::End;
-use crate::commands::output::in_line;
-use crate::commands::{json, verdict};
 
 /// The maximum number of partitions or groups listed for each kind of finding.
 const NAMED: usize = 8;

@@ -6,16 +6,16 @@ use serde_json::{Map, Value, json};
 use tribunal::live::Live;
 use tribunal::scenario::Scenario;
 use tribunal::{FailureKind, FailureReason, Verdict};
+use tribunal_console::problem::Problem;
+use tribunal_console::{output, verdict};
 use tribunal_serve::Caller;
 
 use super::expected::{Each, LastValues, Wanted};
 use super::process::{End, Interrupt};
 use super::{InputElsewhere, Round, Test, Told, UnderTest};
-use crate::commands::pair::thread::{ClusterThread, Hosted, LineEnd, rest, start_both};
-use crate::commands::pair::{self, ClusterAddress, file_of};
-use crate::commands::problem::Problem;
-use crate::commands::serve::print_refusals;
-use crate::commands::{output, verdict};
+use crate::pair::thread::{ClusterThread, Hosted, LineEnd, rest, start_both};
+use crate::pair::{self, ClusterAddress, file_of};
+use crate::served::print_refusals;
 
 impl Hosted for UnderTest {
     fn live(&mut self) -> &mut Live {

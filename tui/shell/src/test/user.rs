@@ -8,10 +8,10 @@ use tempfile::TempDir;
 use tribunal::live::ClusterText;
 use tribunal::scenario::Scenario;
 use tribunal::sim::world::World;
+use tribunal_console::problem::Problem;
 use tribunal_serve::security::{OAUTHBEARER, Protected, Protection, Protocol, UserFiles};
 
-use crate::commands::problem::Problem;
-use crate::commands::serve::security::{check_name, user_name, users_of};
+use crate::served::security::{check_name, user_name, users_of};
 
 #[derive(Args, Clone, Debug)]
 pub(super) struct UserOptions {

@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use tribunal::ids::Step;
+use tribunal_course::learn::grade::{first_seed, grade};
+use tribunal_course::learn::receipt::{ENDING, Receipt, is_name};
+use tribunal_course::learn::text::explained;
+use tribunal_course::learn::{Exercise, Report, RunSpec, StudentAnswer, shop};
 
 use super::link::FrameLink;
 use super::run::Texts;
 use super::{PageDownload, PageError};
-use crate::learn::grade::{first_seed, grade};
-use crate::learn::receipt::{ENDING, Receipt, is_name};
-use crate::learn::text::explained;
-use crate::learn::{Exercise, Report, RunSpec, StudentAnswer, shop};
 
 /// A request from the web page about the course.
 #[derive(Clone, Debug, Deserialize)]

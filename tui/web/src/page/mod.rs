@@ -30,13 +30,13 @@ use tribunal::Scenario;
 use tribunal::guide::Question;
 use tribunal::scenario::{FaultAction, FaultSpec, ScenarioError, embedded};
 use tribunal::time::Duration;
+use tribunal_console::stories::{Choice, first_sentence, groups};
+use tribunal_screen::screen::keys::{self, BINDINGS, Binding, KeyCode, KeyContext, PressedKey};
+use tribunal_screen::screen::layout::SIZE_MIN;
+use tribunal_screen::screen::model::{ScreenEffect, ScreenOverlay};
+use tribunal_screen::screen::offers::offers;
+use tribunal_screen::screen::{self, Model, ScreenMessage};
 
-use crate::screen::keys::{self, BINDINGS, Binding, KeyCode, KeyContext, PressedKey};
-use crate::screen::layout::SIZE_MIN;
-use crate::screen::model::{ScreenEffect, ScreenOverlay};
-use crate::screen::offers::offers;
-use crate::screen::{self, Model, ScreenMessage};
-use crate::stories::{Choice, first_sentence, groups};
 use course::{CourseReply, CourseRequest};
 use link::{FrameLink, packed};
 use picture::{PictureReply, PictureRequest};
@@ -447,7 +447,7 @@ fn buttons(model: &Model) -> Vec<(&'static Binding, &'static str)> {
 }
 
 fn stories() -> Vec<StoryList> {
-    let group = |group: crate::stories::StoryGroup| StoryList {
+    let group = |group: tribunal_console::stories::StoryGroup| StoryList {
         name: group.name,
         about: group.about,
         stories: group.choices.into_iter().map(listed).collect(),

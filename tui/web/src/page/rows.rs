@@ -3,8 +3,7 @@
 use ratatui_core::buffer::{Buffer, Cell};
 use ratatui_core::style::Modifier;
 use serde::Serialize;
-
-use crate::screen::theme;
+use tribunal_screen::screen::theme;
 
 /// A span of text in one style.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

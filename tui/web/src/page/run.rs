@@ -7,14 +7,14 @@ use tribunal::choice::Luck;
 use tribunal::event::Event;
 use tribunal::scenario::{Scenario, ScenarioError, embedded};
 use tribunal::trace::life;
+use tribunal_console::files::quoted;
+use tribunal_console::position::find_step;
+use tribunal_console::stories::suggestion;
+use tribunal_screen::screen::record::{TooLong, record as record_run};
+use tribunal_screen::screen::{Model, Recording, ViewKind};
 
 use super::PageError;
 use super::link::{FrameLink, unpacked};
-use crate::files::quoted;
-use crate::screen::position::find_step;
-use crate::screen::record::{TooLong, record as record_run};
-use crate::screen::{Model, Recording, ViewKind};
-use crate::stories::suggestion;
 
 /// The maximum number of events in a run. Each event takes about 400 bytes, including all indexes. The web page has at most 2 GiB
 /// of memory, which must hold both a modified run and the original run.

@@ -173,8 +173,8 @@ fn the_receipt_of_the_page_is_that_of_the_program() {
     let question = CourseRequest::Receipt { name: "alice".to_owned(), answers: answers.clone() };
     let CourseReply::Receipt(file) = about(&mut Page::default(), question) else { panic!("it is a file") };
     assert_eq!(file.name, "alice.receipt.toml");
-    let receipt: crate::learn::receipt::Receipt = toml::from_str(&file.text).expect("it is a receipt");
-    assert_eq!(receipt, crate::learn::receipt::Receipt::with(Some("alice".to_owned()), answers.clone()));
+    let receipt: tribunal_course::learn::receipt::Receipt = toml::from_str(&file.text).expect("it is a receipt");
+    assert_eq!(receipt, tribunal_course::learn::receipt::Receipt::with(Some("alice".to_owned()), answers.clone()));
     let problem =
         refused(&mut Page::default(), PageRequest::Course { about: CourseRequest::Receipt { name: "../x".to_owned(), answers } });
     assert!(problem.message.contains("a name may contain only letters"), "{problem:?}");
@@ -223,7 +223,7 @@ fn colours() -> Vec<(&'static str, ratatui_core::style::Color)> {
 
 #[test]
 fn the_style_sheet_has_the_colours_of_the_theme_and_readable_light_ones() {
-    use crate::screen::theme::{ROLES, contrast};
+    use tribunal_screen::screen::theme::{ROLES, contrast};
 
     let colours = colours();
     let (dark, light) = colours.split_at(ROLES.len());

@@ -2,12 +2,11 @@
 
 use tribunal::guide::Question;
 use tribunal::ids::ProcessId;
-
-use crate::panes::guide::is_shown;
-use crate::screen::Model;
-use crate::screen::guide::QuestionResult;
-use crate::screen::model::ScreenOverlay;
-use crate::screen::what_if::MenuEntry;
+use tribunal_screen::panes::guide::is_shown;
+use tribunal_screen::screen::Model;
+use tribunal_screen::screen::guide::QuestionResult;
+use tribunal_screen::screen::model::ScreenOverlay;
+use tribunal_screen::screen::what_if::MenuEntry;
 
 #[must_use]
 pub fn narration(model: &Model) -> String {
@@ -39,7 +38,7 @@ pub fn narration(model: &Model) -> String {
         sentences.extend(guide(model));
         return sentences.join(" ");
     }
-    if let Some(caption) = crate::panes::flow::caption(model) {
+    if let Some(caption) = tribunal_screen::panes::flow::caption(model) {
         sentences.push(caption);
         return sentences.join(" ");
     }

@@ -50,8 +50,10 @@ pub(super) fn film(places: &Places, plan: &Plan, cast: &Cast, title: &str, is_fi
 }
 
 impl Film<'_> {
-    /// Adds a stationary element whose opacity is a function of time. `opacity` is evaluated each time an element of the animation
-    /// appears or disappears.
+    /// Adds an element that does not move and whose opacity, in percent, is a function of the time in milliseconds.
+    ///
+    /// CSS needs keyframes instead of a function. The opacity can change only where a caption begins or at one of the `turns`, so the
+    /// function is sampled at those times, and each change becomes a fade.
     fn put_while(&mut self, layer: usize, svg: String, place: Point, opacity: impl Fn(i64) -> i64) {
         let edges = self.plan.sentences.iter().map(|sentence| sentence.from);
         let mut times: Vec<i64> = self.turns.iter().copied().chain(edges).collect();
@@ -69,6 +71,7 @@ impl Film<'_> {
                 continue;
             }
             let key = |at, opacity| Key { at, place, size: 100, opacity };
+            // A fade needs two keyframes, because CSS would otherwise interpolate all the way from the previous change.
             keys.extend(before.map(|before| key(at, before)));
             keys.push(key(if before.is_some() { at + FADE } else { at }, now));
         }

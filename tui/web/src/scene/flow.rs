@@ -8,18 +8,18 @@ use tribunal::ids::{ProcessId, TopicPartition};
 use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::{Names, Trace, View};
+use tribunal_console::markup;
+use tribunal_console::text::{reading_time, wrapped};
+use tribunal_screen::flow::{
+    ArrowState, CardKind, Fill, Flow, FlowFrame, FlowInput, FlowOptions, GridPoint, Item, Marker, Move, RecordState, Shape,
+    StepKind, Target,
+};
+use tribunal_screen::panes::put::width;
 
 use super::keyframes::{FADE, Key, Piece, Sheet, card, fitted, flight, path, with_head};
 use super::moment::{BREATH, FLIGHT, NEXT, REST};
 use super::places::{Area, Point};
-use super::plan::reading_time;
 use super::{Scene, SceneForm, SceneSentence, SceneTarget, TargetKind};
-use crate::flow::{
-    ArrowState, CardKind, Fill, Flow, FlowFrame, FlowInput, FlowOptions, GridPoint, Item, Marker, Move, RecordState, Shape,
-    StepKind, Target,
-};
-use crate::markup;
-use crate::panes::put::{width, wrapped};
 
 /// The width and the height of a grid cell, in SVG user units.
 const CELL: Point = (10, 28);

@@ -4,10 +4,11 @@
 
 use std::fmt::Write as _;
 
+use tribunal_console::markup;
+use tribunal_screen::flow::along;
+
 use super::moment::FLIGHT;
 use super::places::Point;
-use crate::flow::along;
-use crate::markup;
 
 /// The time for which the final frame is held before the animation loops, in milliseconds.
 const HOLD: i64 = 3_000;

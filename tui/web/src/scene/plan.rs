@@ -4,12 +4,10 @@
 use std::collections::BTreeMap;
 
 use tribunal::time::{Duration, Instant};
+use tribunal_console::text::reading_time;
 
 use super::moment::{Act, BREATH, FLIGHT, Flying, Link, Moment, MomentKind, Node, REST, Seen, Spot, Subject};
 
-/// A caption is shown for at least `PAUSE` milliseconds plus `LETTER` milliseconds per character.
-const PAUSE: i64 = 500;
-const LETTER: i64 = 50;
 /// When two runs are compared, their faults or elections are treated as the same step if they are at most this far apart in time.
 const SAME: Duration = Duration::from_millis(100);
 /// The end time of an element that is never hidden.
@@ -192,11 +190,6 @@ impl Plan {
         turns.dedup();
         turns
     }
-}
-
-/// Returns the minimum time for which a caption is shown, in milliseconds.
-pub(crate) fn reading_time(caption: &str) -> i64 {
-    PAUSE + LETTER * i64::try_from(caption.chars().count()).unwrap_or(0)
 }
 
 fn is_same(one: &Moment, other: &Moment) -> bool {

@@ -82,3 +82,23 @@ fn every_lesson_has_a_picture_that_ends_with_what_became_of_its_record() {
     }
     insta::assert_snapshot!(ends);
 }
+
+#[test]
+fn keys_and_names_stay_text_in_a_flow_animation() {
+    let hostile = r#"
+name = "text"
+duration = "4s"
+cluster = { brokers = 1 }
+topics = [{ name = "t" }]
+producers = [{ id = "p", topic = "t", send = [{ at = "1s", key = "<b>&\u001b[2J", value = "</svg>\n" }, { at = "1.1s", key = "日本" }] }]
+consumers = [{ id = "c", group = "</text>\n\u202e", topics = ["t"], config = { "auto.offset.reset" = "earliest" } }]
+lesson = { title = "<i>\u001b[31m", layers = ["keys", "group"] }
+"#;
+    let scenario = &Scenario::read(hostile, "text.toml").expect("the scenario is valid");
+    let trace = &trace(scenario);
+    let svg = &Scene::of_flows(&[FlowRun { trace, scenario, is_as_written: true, selected: None }], SceneForm::File)[0].svg;
+    assert!(
+        svg.contains("&lt;b&gt;&amp;") && !svg.contains("<b>") && !svg.contains("<i>") && !svg.contains(['\u{1b}', '\u{202e}'])
+    );
+    assert_eq!((svg.matches("</svg>").count(), svg.matches("<text").count()), (1, svg.matches("</text>").count()));
+}

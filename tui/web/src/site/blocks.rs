@@ -4,14 +4,14 @@
 use std::fmt::Write;
 
 use ratatui_core::layout::Size;
+use tribunal_console::markup;
+use tribunal_screen::export::Format;
+use tribunal_screen::screen::theme::Look;
+use tribunal_screen::screen::{Model, snapshot};
 
 use super::highlight;
-use crate::export::Format;
-use crate::markup;
 use crate::page::link::FrameLink;
 use crate::page::run;
-use crate::screen::theme::Look;
-use crate::screen::{Model, snapshot};
 
 /// The number of lines that stay visible in a collapsed code block.
 const SEEN: usize = 5;

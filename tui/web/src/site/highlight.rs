@@ -3,7 +3,7 @@
 //! One lexer finds comments, strings and words, and a [`Syntax`] describes each language. That is enough for short listings. A
 //! grammar-based highlighter would add a regular expression engine and its grammars to every build of the program.
 
-use crate::markup;
+use tribunal_console::markup;
 
 /// The role of a token. `book.css` has a light and a dark color for each role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

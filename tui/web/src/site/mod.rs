@@ -19,8 +19,8 @@ use base64::engine::general_purpose::STANDARD;
 use pulldown_cmark::{CodeBlockKind, CowStr, Event, HeadingLevel, Options, Parser, Tag, TagEnd, TextMergeStream, html};
 use tribunal::book::{Entry, MovedPage, PAGES, PICTURES, contents, moved};
 use tribunal::scenario::embedded;
+use tribunal_console::markup;
 
-use crate::markup;
 use crate::page::link::FrameLink;
 use crate::page::picture::PICTURE;
 use sidebar::{Heading, Sidebar};
@@ -329,7 +329,7 @@ mod tests {
     fn an_old_name_leads_to_the_page_that_has_its_text() {
         let moved_page = redirect(MovedPage { old: "museum/old", new: "06-lost-ack", anchor: Some("why") });
         assert!(moved_page.contains("url=../06-lost-ack.html#why\""), "{moved_page}");
-        let table = include_str!("../../../book/src/moved.tsv");
+        let table = include_str!("../../../../book/src/moved.tsv");
         assert_eq!(moved().count(), table.lines().filter(|line| !line.starts_with('#') && !line.is_empty()).count(), "a tab each");
         // A separate test checks all links, including that these headings exist.
         for MovedPage { old, new, anchor } in moved() {

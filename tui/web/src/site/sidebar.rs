@@ -1,14 +1,14 @@
 //! Renders the sidebar, which contains the table of contents and an outline of the current page.
 //!
 //! The sidebar works without a script. Each part of the book is a `details` element, which is open if it contains the current page.
-//! On a narrow screen, the sidebar is a popover that [`BUTTON`] opens. `tui/page/book.js` marks the section that is being read and
+//! On a narrow screen, the sidebar is a popover that [`BUTTON`] opens. `tui/web/page/book.js` marks the section that is being read and
 //! keeps that entry in view.
 
 use pulldown_cmark::HeadingLevel;
 use tribunal::book::{Entry, contents, parent};
+use tribunal_console::markup;
 
 use super::{anchor, path_of, title_of};
-use crate::markup;
 
 /// The bar at the top of a narrow screen, whose button opens the sidebar.
 pub(super) const BUTTON: &str = "<header class=\"menu\"><button popovertarget=\"chapters\">Contents</button></header>\n";

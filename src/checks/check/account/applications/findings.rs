@@ -70,6 +70,7 @@ pub struct Findings {
     pub examples: BTreeMap<&'static str, Vec<NamedRecord>>,
     /// Whether the trace reached its size limit before the run ended.
     #[deprecated(note = "use `Seen::is_cut_short`")]
+    #[doc(hidden)]
     pub is_cut_short: bool,
 }
 

@@ -1,8 +1,7 @@
 //! Generates the starter, the solution and the `kafka` support crate from the library's source code.
 
 use tribunal::book::SOURCES;
-
-use crate::panes::put::wrapped;
+use tribunal_console::text::wrapped;
 
 /// The source of the support crate, without the built-in functions.
 const PRELUDE: &str = include_str!("../../../exercises/rust/kafka.rs");

@@ -14,8 +14,9 @@ use ratatui_core::style::Style;
 use tribunal::ids::{BrokerId, ProcessId};
 use tribunal::trace::View;
 use tribunal::trace::view::{Belief, PartitionView, ProcessState, ProcessView, Role};
+use tribunal_console::text::wrapped;
 
-use super::super::put::{Pane, distinct, width, wrapped};
+use super::super::put::{Pane, distinct, width};
 use super::super::targets::ClickTarget;
 use super::servers::{ListedServer, Section};
 use super::words::sentences;

@@ -10,6 +10,7 @@ use crate::scene::moment::{Act, MomentKind, Node, Seen};
 
 impl Teller<'_> {
     pub(super) fn end(&mut self) {
+        // The other records are mentioned only if they had a problem. The followed record always gets the last caption.
         let followed = self.cast.followed;
         for record in (0..self.cast.records.len()).filter(|record| *record != followed) {
             if let Some((fate, acts)) = self.trouble(record) {
@@ -39,6 +40,7 @@ impl Teller<'_> {
     }
 
     /// If a record was lost, aborted, skipped, duplicated or reprocessed, returns that outcome and the visual changes that show it.
+    /// A record can have several of these outcomes, so they are tested from the most serious to the least serious.
     fn trouble(&self, record: usize) -> Option<(Fate, Vec<Act>)> {
         let (cast, survey) = (self.cast, self.survey);
         let life = &cast.records.get(record)?.life;
@@ -47,6 +49,7 @@ impl Teller<'_> {
             let client = Node::Reader(reader);
             [Act::See(Seen::Line { client, record, is_missing: true }, 0), note(client, record, badge, 0)]
         };
+        // A record that retention has deleted is not lost, and neither is a record that was never acknowledged.
         let is_gone = !self.logs.keys().any(|broker| self.has(*broker, record)) && !self.expired.contains_key(&record);
         if is_gone && self.sends.get(&record) == Some(&SendState::Answered) {
             let alive =
@@ -61,10 +64,12 @@ impl Teller<'_> {
         if let Some(reader) = cast.readers.iter().position(|reader| survey.is_skipped(life, *reader)) {
             return Some((Fate::Skipped { consumer: cast.actor(Node::Reader(reader)) }, missing(reader, Badge::Skipped).into()));
         }
+        // Several copies are duplicates only if the application sent the record once, so that a retry must have caused them.
         let copies = self.logs.values().map(|log| log.values().filter(|known| **known == record).count()).max().unwrap_or(0);
         if copies > 1 && life.sends == 1 {
             return Some((Fate::Duplicated { copies }, Vec::new()));
         }
+        // The last possibility is that a consumer processed the record again. Otherwise, the record had no problem.
         let handlers = survey.handlers(life, *cast.readers.iter().find(|reader| survey.is_repeated(life, **reader))?);
         let consumers = handlers.iter().collect::<BTreeSet<_>>().into_iter().map(|by| self.actor(*by)).collect();
         Some((Fate::Reprocessed { count: handlers.len(), consumers }, Vec::new()))

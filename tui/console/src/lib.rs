@@ -1,0 +1,39 @@
+//! The inputs and the text output that the commands share.
+//!
+//! * `source` loads the scenario or trace that a command operates on.
+//! * `output` and `problem` print lines and errors, and [`files`] checks and writes output files.
+//! * `run`, `search` and `museum` contain the reports of the commands with those subjects.
+//!
+//! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable API.
+
+#[cfg(not(target_family = "wasm"))]
+pub mod doom;
+#[cfg(not(target_family = "wasm"))]
+pub mod examples;
+pub mod files;
+#[cfg(not(target_family = "wasm"))]
+pub mod history;
+#[cfg(not(target_family = "wasm"))]
+pub mod json;
+pub mod markup;
+#[cfg(not(target_family = "wasm"))]
+pub mod museum;
+#[cfg(not(target_family = "wasm"))]
+pub mod output;
+#[cfg(not(target_family = "wasm"))]
+pub mod perfetto;
+pub mod position;
+#[cfg(not(target_family = "wasm"))]
+pub mod problem;
+#[cfg(not(target_family = "wasm"))]
+pub mod run;
+#[cfg(not(target_family = "wasm"))]
+pub mod search;
+#[cfg(not(target_family = "wasm"))]
+pub mod source;
+#[cfg(not(target_family = "wasm"))]
+pub mod stopwatch;
+pub mod stories;
+pub mod text;
+#[cfg(not(target_family = "wasm"))]
+pub mod verdict;

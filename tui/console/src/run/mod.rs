@@ -1,0 +1,5 @@
+//! The report of a single run.
+
+pub mod distances;
+pub mod printer;
+pub mod report;

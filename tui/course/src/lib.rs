@@ -1,0 +1,14 @@
+//! The exercises of the course.
+//!
+//! * [`learn`] contains the exercises and their grader.
+//! * `student` and `watching` implement a student's commands, and `grading` implements a teacher's commands.
+//!
+//! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable API.
+
+#[cfg(not(target_family = "wasm"))]
+pub mod grading;
+pub mod learn;
+#[cfg(not(target_family = "wasm"))]
+pub mod student;
+#[cfg(not(target_family = "wasm"))]
+pub mod watching;

@@ -1,0 +1,18 @@
+//! The terminal UI.
+//!
+//! * [`screen`] contains the model, messages, key bindings and event loop.
+//! * [`flow`] computes the diagram of producers, partitions and consumers that the terminal and the animations draw.
+//! * [`panes`] contains the pure functions that draw the model into a buffer.
+//! * [`narrate`](mod@narrate) prints a run as plain text and reads the answers to its questions from an input stream.
+//! * [`export`] converts a rendered buffer to plain text, ANSI text or SVG.
+//!
+//! Invariant: only `screen::terminal` accesses a terminal or a clock. The same recording, keys and size always produce the same
+//! frame.
+//!
+//! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable API.
+
+pub mod export;
+pub mod flow;
+pub mod narrate;
+pub mod panes;
+pub mod screen;

@@ -1,0 +1,24 @@
+//! The output for browsers.
+//!
+//! * [`page`] provides the terminal UI and the exercises in a browser.
+//! * [`scene`] animates a run as an SVG image.
+//! * [`site`] renders the book as web pages, and `plain` renders it as text.
+//!
+//! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable API.
+
+pub mod page;
+#[cfg(not(target_family = "wasm"))]
+pub mod plain;
+pub mod scene;
+pub mod site;
+
+/// The HTML of the web page.
+pub const INDEX: &str = include_str!("../page/index.html");
+
+/// The path, the media type and the contents of each file that the web page loads.
+pub const ASSETS: [(&str, &str, &str); 4] = [
+    ("/course.js", "text/javascript", include_str!("../page/course.js")),
+    ("/picture.js", "text/javascript", include_str!("../page/picture.js")),
+    ("/page.js", "text/javascript", include_str!("../page/page.js")),
+    ("/page.css", "text/css", include_str!("../page/page.css")),
+];
