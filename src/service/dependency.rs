@@ -27,8 +27,8 @@ const RETRANSMISSION: Duration = Duration::from_millis(200);
 const STATE: &str = "state";
 
 /// A `Mutex<T>` with the state of a dependency.
-type State = Arc<dyn Any + Send + Sync>;
-type StateCheck = Arc<dyn Fn(&State, &Topics<'_>) -> Option<String> + Send + Sync>;
+type DependencyState = Arc<dyn Any + Send + Sync>;
+type StateCheck = Arc<dyn Fn(&DependencyState, &Topics<'_>) -> Option<String> + Send + Sync>;
 
 /// A service's handle to a dependency whose state has the type `T`. Clones refer to the same dependency.
 ///
@@ -67,7 +67,7 @@ pub enum DependencyError {
 }
 
 /// The progress of a request.
-enum Stage<F, R> {
+enum RequestStage<F, R> {
     Sending(F),
     Arrived(F),
     Responding(R),
@@ -76,7 +76,7 @@ enum Stage<F, R> {
 
 /// A request and the incarnation of the dependency that accepted its connection.
 struct Request<F, R> {
-    stage: Stage<F, R>,
+    stage: RequestStage<F, R>,
     connected_to: Option<Incarnation>,
 }
 
@@ -91,7 +91,7 @@ impl<T> Dependency<T> {
     ///
     /// Panics if called outside a service.
     pub async fn call<R>(&self, execute: impl FnOnce(&mut T) -> R) -> Result<R, DependencyError> {
-        let mut request = Request { stage: Stage::Sending(execute), connected_to: None };
+        let mut request = Request { stage: RequestStage::Sending(execute), connected_to: None };
         loop {
             let wait;
             (request, wait) = match self.advance(request) {
@@ -108,7 +108,7 @@ impl<T> Dependency<T> {
     ///
     /// Returns an error if the dependency is down or crashes during the request.
     pub fn blocking_call<R>(&self, execute: impl FnOnce(&mut T) -> R) -> Result<R, DependencyError> {
-        let mut request = Request { stage: Stage::Sending(execute), connected_to: None };
+        let mut request = Request { stage: RequestStage::Sending(execute), connected_to: None };
         loop {
             let wait;
             (request, wait) = match self.advance(request) {
@@ -143,22 +143,22 @@ impl<T> Dependency<T> {
             })
         };
         let respond = |result| match carry(false) {
-            Some(time) => (Stage::Returned(result), time),
-            None => (Stage::Responding(result), RETRANSMISSION),
+            Some(time) => (RequestStage::Returned(result), time),
+            None => (RequestStage::Responding(result), RETRANSMISSION),
         };
         let (stage, wait) = match stage {
-            Stage::Sending(execute) => match carry(true) {
-                Some(time) => (Stage::Arrived(execute), time),
-                None => (Stage::Sending(execute), RETRANSMISSION),
+            RequestStage::Sending(execute) => match carry(true) {
+                Some(time) => (RequestStage::Arrived(execute), time),
+                None => (RequestStage::Sending(execute), RETRANSMISSION),
             },
-            Stage::Arrived(execute) if is_paused => (Stage::Arrived(execute), LATENCY),
-            Stage::Arrived(execute) => {
+            RequestStage::Arrived(execute) if is_paused => (RequestStage::Arrived(execute), LATENCY),
+            RequestStage::Arrived(execute) => {
                 running.with_world(|world, _| world.note_dependency_call(self.process, &running.service().name));
                 let result = execute(&mut locked(&self.state));
                 respond(result)
             }
-            Stage::Responding(result) => respond(result),
-            Stage::Returned(result) => return ControlFlow::Break(Ok(result)),
+            RequestStage::Responding(result) => respond(result),
+            RequestStage::Returned(result) => return ControlFlow::Break(Ok(result)),
         };
         ControlFlow::Continue((Request { stage, connected_to: incarnation }, wait))
     }
@@ -191,13 +191,13 @@ impl<'a> Topics<'a> {
 
 /// The dependencies of a test, and the checks of their state.
 #[derive(Clone, Default)]
-pub(super) struct Definitions(Vec<Definition>);
+pub(super) struct Definitions(Vec<DependencyDefinition>);
 
 #[derive(Clone)]
-struct Definition {
+struct DependencyDefinition {
     name: String,
     state_type: TypeId,
-    initial: Arc<dyn Fn() -> State + Send + Sync>,
+    initial: Arc<dyn Fn() -> DependencyState + Send + Sync>,
     checks: Vec<StateCheck>,
 }
 
@@ -214,8 +214,8 @@ impl Definitions {
 
     pub(super) fn add<T: Send + 'static>(&mut self, name: &str, initial: impl Fn() -> T + Send + Sync + 'static) {
         assert!(self.names().all(|other| other != name), "the test already has a dependency named `{name}`");
-        let initial = Arc::new(move || Arc::new(Mutex::new(initial())) as State);
-        self.0.push(Definition { name: name.to_owned(), state_type: TypeId::of::<T>(), initial, checks: Vec::new() });
+        let initial = Arc::new(move || Arc::new(Mutex::new(initial())) as DependencyState);
+        self.0.push(DependencyDefinition { name: name.to_owned(), state_type: TypeId::of::<T>(), initial, checks: Vec::new() });
     }
 
     pub(super) fn add_check<T: Send + 'static, R: Ending>(
@@ -231,7 +231,7 @@ impl Definitions {
 
     /// Creates the state of each dependency for one run of a scenario that declares them all.
     pub(super) fn instantiate(&self, scenario: &Scenario) -> Instances {
-        let instance = |Definition { name, initial, .. }: &Definition| {
+        let instance = |DependencyDefinition { name, initial, .. }: &DependencyDefinition| {
             let declared = scenario.services.iter().find(|service| service.setup.name == *name);
             (name.clone(), declared.expect("the trial has added every dependency").setup.process, initial())
         };
@@ -240,7 +240,7 @@ impl Definitions {
 
     /// Adds the results of the state checks to a verdict.
     pub(super) fn evaluate(&self, instances: &Instances, topics: &Topics<'_>, verdict: &mut Verdict) {
-        for (Definition { name, checks, .. }, (.., state)) in self.0.iter().zip(instances.0.iter()) {
+        for (DependencyDefinition { name, checks, .. }, (.., state)) in self.0.iter().zip(instances.0.iter()) {
             let is_unused = |failure: &&mut FailureReason| failure.kind == FailureKind::NothingTested && failure.subject == *name;
             for failure in verdict.failures.iter_mut().filter(is_unused) {
                 let summary = format!("the dependency `{name}` executed no request, so nothing was tested");
@@ -261,7 +261,7 @@ impl Definitions {
 
 /// The name, the process and the state of each dependency in one run.
 #[derive(Clone, Debug)]
-pub(super) struct Instances(Arc<Vec<(String, ProcessId, State)>>);
+pub(super) struct Instances(Arc<Vec<(String, ProcessId, DependencyState)>>);
 
 // A panic cannot leave a dependency's state inconsistent unnoticed, because the panic also fails the run.
 impl std::panic::RefUnwindSafe for Instances {}

@@ -63,7 +63,7 @@ pub(super) struct Programs {
 }
 
 /// The state of one service during a run.
-struct Slot {
+struct ServiceSlot {
     service: Service,
     process: ProcessId,
     clock: SystemClock,
@@ -73,7 +73,7 @@ struct Slot {
 /// The part of a run with services that only the simulation's thread uses.
 pub(super) struct Host {
     shared: Arc<Shared>,
-    slots: Vec<Slot>,
+    slots: Vec<ServiceSlot>,
     dependencies: Instances,
     grace_period: Duration,
     /// The tasks of incarnations that have ended. The tasks are dropped once the simulator is unlocked, because their destructors
@@ -82,7 +82,7 @@ pub(super) struct Host {
     events: Mutex<EventSender>,
     ended: Mutex<Vec<Ended>>,
     /// Progress information for the watchdog, which runs on the calling thread.
-    progress: Arc<Mutex<Progress>>,
+    progress: Arc<Mutex<ActiveService>>,
     /// The topics that must exist before services start. The list is cleared when the services start.
     awaited: Mutex<Vec<String>>,
     end: Instant,
@@ -91,7 +91,7 @@ pub(super) struct Host {
 
 /// Tracks which service is currently running.
 #[derive(Debug, Default)]
-struct Progress {
+struct ActiveService {
     name: Option<String>,
     /// A counter that increases whenever service code starts or stops running.
     number: u64,
@@ -102,7 +102,7 @@ struct Progress {
 
 /// The reason why the simulator stopped advancing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stop {
+enum PauseReason {
     /// The simulation reached the requested time.
     Reached,
     /// A service received a reply, or its process started or stopped.
@@ -131,7 +131,7 @@ impl EventSender {
 pub(super) fn run(scenario: &Scenario, options: &RunOptions, programs: Programs, observe: Observer<'_>) -> ServiceRun {
     panics::install_hook();
     let (channel, batches) = sync_channel(BATCHES);
-    let running = Arc::<Mutex<Progress>>::default();
+    let running = Arc::<Mutex<ActiveService>>::default();
     let (scenario, options, watched) = (scenario.clone(), options.clone(), Arc::clone(&running));
     let (result, results) = sync_channel(1);
     // Do not use a scoped thread, because joining it would block forever if a service got stuck.
@@ -163,7 +163,7 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, programs: Programs,
 }
 
 /// Passes events to `observe` until the run ends. If a service gets stuck, returns that service's name.
-fn watch(batches: &Receiver<Vec<LocatedEvent>>, running: &Mutex<Progress>, observe: Observer<'_>) -> Option<String> {
+fn watch(batches: &Receiver<Vec<LocatedEvent>>, running: &Mutex<ActiveService>, observe: Observer<'_>) -> Option<String> {
     let (mut number, mut looks) = (0, 0);
     loop {
         match batches.recv_timeout(LOOK_EVERY) {
@@ -191,16 +191,16 @@ impl Host {
         Programs { services, dependencies, grace_period }: Programs,
         clock: &SystemClock,
         channel: SyncSender<Vec<LocatedEvent>>,
-        progress: Arc<Mutex<Progress>>,
+        progress: Arc<Mutex<ActiveService>>,
     ) -> ServiceRun {
         let process_of = |name: &str| scenario.services.iter().find(|service| service.setup.name == name);
         let slots = (0..).zip(services).filter_map(|(index, service): (u64, _)| {
             let process = process_of(&service.name)?.setup.process;
             // The first service uses the clock that this thread has already entered, which saves entering it every millisecond.
             let clock = if index == 0 { clock.clone() } else { SystemClock::new(options.seed ^ index << 48) };
-            Some(Slot { service, process, clock, life: Mutex::new(None) })
+            Some(ServiceSlot { service, process, clock, life: Mutex::new(None) })
         });
-        let slots: Vec<Slot> = slots.collect();
+        let slots: Vec<ServiceSlot> = slots.collect();
         let shared = Arc::new(Shared {
             world: Mutex::new(World::new(scenario, options.seed, &options.pins, true)),
             services: slots.iter().map(|slot| SharedService::new(&slot.service.name, slot.process)).collect(),
@@ -234,8 +234,8 @@ impl Host {
     fn run_to_end(self: &Rc<Self>) {
         loop {
             match self.advance(self.next_tick()) {
-                Stop::Over => break,
-                Stop::News | Stop::Reached => (0..self.slots.len()).for_each(|index| self.run_service(index)),
+                PauseReason::Over => break,
+                PauseReason::News | PauseReason::Reached => (0..self.slots.len()).for_each(|index| self.run_service(index)),
             }
         }
         for (slot, service) in self.slots.iter().zip(&self.shared.services) {
@@ -257,7 +257,7 @@ impl Host {
     /// Returns the earliest time at which any service's timer can fire.
     fn next_tick(&self) -> Instant {
         let world = locked(&self.shared.world);
-        let tick = |slot: &Slot| {
+        let tick = |slot: &ServiceSlot| {
             let life = locked(&slot.life);
             // A paused process needs no timer, because resuming the process wakes its service.
             Some(world.time_at(slot.process, life.as_ref()?.next_tick())).filter(|_| !world.is_paused(slot.process))
@@ -266,7 +266,7 @@ impl Host {
     }
 
     /// Steps the simulator until a service has work to do or the time reaches `limit`.
-    fn advance(&self, limit: Instant) -> Stop {
+    fn advance(&self, limit: Instant) -> PauseReason {
         let mut world = locked(&self.shared.world);
         let mut events = locked(&self.events);
         let kills = self.slots.iter().filter_map(|slot| locked(&slot.life).as_ref()?.killed_at);
@@ -280,10 +280,10 @@ impl Host {
             }
             events.take(&mut world, false);
             if self.deliver(&mut world) {
-                break Stop::News;
+                break PauseReason::News;
             }
             if !is_turn {
-                break if world.is_over() || world.now() >= self.end { Stop::Over } else { Stop::Reached };
+                break if world.is_over() || world.now() >= self.end { PauseReason::Over } else { PauseReason::Reached };
             }
         };
         drop((world, events));
@@ -348,7 +348,7 @@ impl Host {
         true
     }
 
-    fn begin(&self, slot: &Slot, index: usize, incarnation: Incarnation, world: &mut World) -> Life {
+    fn begin(&self, slot: &ServiceSlot, index: usize, incarnation: Incarnation, world: &mut World) -> Life {
         let env = Env {
             name: slot.service.name.clone(),
             life: incarnation.0,
@@ -407,10 +407,10 @@ impl Host {
         world.end_service(slot.process, error);
     }
 
-    fn note_running(&self, slot: Option<&Slot>, closures: usize) {
+    fn note_running(&self, slot: Option<&ServiceSlot>, closures: usize) {
         let mut progress = locked(&self.progress);
         let number = progress.number + 1;
-        *progress = Progress { name: slot.map(|slot| slot.service.name.clone()), number, closures };
+        *progress = ActiveService { name: slot.map(|slot| slot.service.name.clone()), number, closures };
     }
 
     /// Runs the simulation until `awaited` occurs or the service's monotonic clock reaches `deadline`, without running any other
@@ -438,7 +438,7 @@ impl Host {
                     return Ok(());
                 }
             }
-            if self.advance(limit) == Stop::Over {
+            if self.advance(limit) == PauseReason::Over {
                 running.service().set_incarnation(None);
             }
             if !running.is_alive() {

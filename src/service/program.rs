@@ -19,10 +19,10 @@ pub(super) enum ProgramEnd {
     Panicked(String),
 }
 
-type Running = Pin<Box<dyn Future<Output = Option<String>>>>;
+type MainFuture = Pin<Box<dyn Future<Output = Option<String>>>>;
 
 pub(super) struct Program {
-    running: Running,
+    running: MainFuture,
     alarm: Arc<Alarm>,
 }
 
@@ -46,7 +46,7 @@ impl Wake for Alarm {
 }
 
 impl Program {
-    pub(super) fn new(running: Running) -> Self {
+    pub(super) fn new(running: MainFuture) -> Self {
         let alarm = Alarm { is_awake: AtomicBool::new(true), runtime: Mutex::new(None) };
         Self { running, alarm: Arc::new(alarm) }
     }

@@ -87,13 +87,13 @@ impl std::error::Error for TestFailure {}
 pub(super) type Judge<'a> = dyn Fn(&Scenario, Range<u64>) -> Batch + Sync + 'a;
 
 /// A function that runs a scenario with the scenario's own seed and keeps the trace.
-type Record<'a> = dyn Fn(&Scenario) -> Outcome + 'a;
+type RecordingRun<'a> = dyn Fn(&Scenario) -> Outcome + 'a;
 
 /// The subject of an assertion: Kafka's guarantees, a custom check or a service.
 pub(super) struct Subject<'a> {
     pub judge: &'a Judge<'a>,
     /// Captures the trace of a run that includes a service. A scenario file alone cannot reproduce such a run.
-    pub trace: Option<&'a Record<'a>>,
+    pub trace: Option<&'a RecordingRun<'a>>,
 }
 
 /// The way in which a test reports its result.

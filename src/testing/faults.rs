@@ -124,7 +124,7 @@ pub(super) fn draws() -> impl Strategy<Value = Vec<FaultDraw>> + use<> {
 
 /// Returns the scenario with the generated faults added. A fault is skipped if it has no target or does not fit into the run.
 pub(super) fn with_faults(scenario: &Scenario, kinds: &[ChaosKind], draws: &[FaultDraw]) -> DrawnScenario {
-    let targets = Targets::of(scenario);
+    let targets = FaultTargets::of(scenario);
     let kinds: Vec<_> = kinds.iter().filter(|kind| !targets.of_kind(**kind).is_empty()).copied().collect();
     let mut times = Times::of(scenario);
     let mut faults: Vec<(Duration, String)> = Vec::new();
@@ -169,7 +169,7 @@ fn table(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> 
 
 /// The possible fault targets, simplest first. Each fault target is stored as two strings. For a link fault, the strings name the
 /// two ends of the link. Other faults have a single target and leave the second string empty.
-struct Targets {
+struct FaultTargets {
     servers: Vec<[String; 2]>,
     /// The brokers that can lose power without losing acknowledged records.
     powered: Vec<[String; 2]>,
@@ -180,7 +180,7 @@ struct Targets {
     closable: Vec<[String; 2]>,
 }
 
-impl Targets {
+impl FaultTargets {
     fn of(scenario: &Scenario) -> Self {
         let alone = |names: Vec<String>| names.into_iter().map(|name| [name, String::new()]).collect::<Vec<_>>();
         let leaders =

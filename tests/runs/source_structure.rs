@@ -103,7 +103,11 @@ fn the_high_watermark_has_one_writer() {
 fn files_have_at_most_600_lines() {
     let large: Vec<_> = rust_files(SOURCE)
         .into_iter()
-        .chain(["", "console/", "course/", "screen/", "shell/", "web/"].iter().flat_map(|part| rust_files(&format!("../tui/{part}src"))))
+        .chain(
+            ["", "console/", "course/", "screen/", "shell/", "web/"]
+                .iter()
+                .flat_map(|part| rust_files(&format!("../tui/{part}src"))),
+        )
         .chain(rust_files("../serve/src"))
         .filter(|file| file != Path::new(GENERATED))
         .map(|file| (fs::read_to_string(&file).expect("the file can be read").lines().count(), file))

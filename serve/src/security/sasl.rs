@@ -70,7 +70,7 @@ impl Mechanism {
 }
 
 #[derive(Default)]
-enum Stage {
+enum SaslStage {
     #[default]
     Greeting,
     /// A mechanism has been selected, and the server is waiting for the client's first message.
@@ -84,7 +84,7 @@ enum Stage {
 
 #[derive(Default)]
 pub(crate) struct Sasl {
-    stage: Stage,
+    stage: SaslStage,
     /// Whether SASL messages arrive without request headers, as they do after SaslHandshake version 0.
     is_bare: bool,
     /// The mechanism and user of the last authentication, which a reauthentication must match.
@@ -116,12 +116,12 @@ fn bytes_of(body: &impl Wire, at: Version) -> Vec<u8> {
 
 /// The result of a SASL exchange: either the server's final message or an error message. If the error is `None`, the client
 /// receives the default "invalid credentials" message.
-type Outcome = (String, Login, Result<String, Option<String>>);
+type ExchangeResult = (String, Login, Result<String, Option<String>>);
 
 impl Sasl {
     /// Returns whether the next frame is a raw SASL token rather than a Kafka request.
     pub fn expects_bare(&self) -> bool {
-        self.is_bare && matches!(self.stage, Stage::Chosen(_) | Stage::Challenged(..) | Stage::TokenRejected(..))
+        self.is_bare && matches!(self.stage, SaslStage::Chosen(_) | SaslStage::Challenged(..) | SaslStage::TokenRejected(..))
     }
 
     pub fn frame_max(&self, usual: usize) -> usize {
@@ -138,28 +138,28 @@ impl Sasl {
     ) -> SaslStep {
         let close = |why: &str| SaslStep::Close(None, why.to_owned());
         match (&self.stage, key) {
-            (Stage::Greeting, versions::KEY) => SaslStep::Serve,
-            (Stage::Greeting, HANDSHAKE) => self.handshake(input, at, port),
+            (SaslStage::Greeting, versions::KEY) => SaslStep::Serve,
+            (SaslStage::Greeting, HANDSHAKE) => self.handshake(input, at, port),
             // If sessions never expire, a client has no reason to reauthenticate and receives ILLEGAL_SASL_STATE instead.
-            (Stage::LoggedIn, HANDSHAKE) if self.ends.is_some() => self.handshake(input, at, port),
-            (Stage::LoggedIn, _) if self.ends.is_some_and(|ends| now > ends) => {
+            (SaslStage::LoggedIn, HANDSHAKE) if self.ends.is_some() => self.handshake(input, at, port),
+            (SaslStage::LoggedIn, _) if self.ends.is_some_and(|ends| now > ends) => {
                 let limit = if self.ends_with_token { "before its token expired" } else { "within connections.max.reauth.ms" };
                 close(&format!("did not reauthenticate {limit}, so its connection was closed"))
             }
-            (Stage::LoggedIn, _) => SaslStep::Serve,
-            (Stage::Chosen(_) | Stage::Challenged(..) | Stage::TokenRejected(..), AUTHENTICATE) => {
+            (SaslStage::LoggedIn, _) => SaslStep::Serve,
+            (SaslStage::Chosen(_) | SaslStage::Challenged(..) | SaslStage::TokenRejected(..), AUTHENTICATE) => {
                 match SaslAuthenticateRequest::read(input, at) {
                     Ok(request) => self.authenticate(&request.auth_bytes, Some(at), port, cluster, now),
                     Err(_) => close("sent a malformed SaslAuthenticate request"),
                 }
             }
             // A client may treat the error response as a success. The rejected token is then the cause that the user must see.
-            (Stage::TokenRejected(user, login), _) => {
+            (SaslStage::TokenRejected(user, login), _) => {
                 let (user, login) = (user.clone(), *login);
-                self.stage = Stage::Failed;
+                self.stage = SaslStage::Failed;
                 SaslStep::Judged { user, login, success: None, failure: illegal_state::response(key, input, at) }
             }
-            (Stage::Chosen(mechanism) | Stage::Challenged(mechanism, _), _) => {
+            (SaslStage::Chosen(mechanism) | SaslStage::Challenged(mechanism, _), _) => {
                 let api = NAMES.iter().find(|(known, _)| *known == key).map_or("", |(_, name)| name);
                 let (mechanism, during) = (mechanism.name(), self.phase());
                 let why = format!("sent {api} while its {mechanism} {during} was in progress (ILLEGAL_SASL_STATE)");
@@ -183,10 +183,10 @@ impl Sasl {
         let why = format!("requested a sasl.mechanism other than {}", mechanisms.join(", "));
         let answer = |error_code| bytes_of(&SaslHandshakeResponse { error_code, mechanisms, ..Default::default() }, at);
         let Some(mechanism) = port.mechanisms.iter().copied().find(|mechanism| mechanism.name() == wanted) else {
-            self.stage = Stage::Failed;
+            self.stage = SaslStage::Failed;
             return SaslStep::Close(Some(answer(code::UNSUPPORTED_SASL_MECHANISM)), why);
         };
-        (self.stage, self.is_bare) = (Stage::Chosen(mechanism), at.number == 0);
+        (self.stage, self.is_bare) = (SaslStage::Chosen(mechanism), at.number == 0);
         SaslStep::Answer(answer(code::NONE))
     }
 
@@ -206,40 +206,42 @@ impl Sasl {
             bytes_of(&SaslAuthenticateResponse { auth_bytes, session_lifetime_ms, ..Default::default() }, at)
         };
         let (before, mut token_lasts) = (self.previous.as_ref().map(|(mechanism, _)| *mechanism), None);
-        let (mechanism, (user, login, mut result)) = match std::mem::replace(&mut self.stage, Stage::Failed) {
-            Stage::Chosen(mechanism) if before.is_some_and(|before| before != mechanism) => {
+        let (mechanism, (user, login, mut result)) = match std::mem::replace(&mut self.stage, SaslStage::Failed) {
+            SaslStage::Chosen(mechanism) if before.is_some_and(|before| before != mechanism) => {
                 return SaslStep::Close(
                     None,
                     format!("changed its sasl.mechanism to {} when it reauthenticated", mechanism.name()),
                 );
             }
-            Stage::TokenRejected(user, login) if message == SEPARATOR.as_bytes() => {
+            SaslStage::TokenRejected(user, login) if message == SEPARATOR.as_bytes() => {
                 (Mechanism::OAuthBearer, (user, login, Err(Some(INVALID_TOKEN.to_owned()))))
             }
             // As in Kafka, a client may reply to the error response with another token.
-            Stage::Chosen(Mechanism::OAuthBearer) | Stage::TokenRejected(..) => match bearer(message, port, cluster) {
+            SaslStage::Chosen(Mechanism::OAuthBearer) | SaslStage::TokenRejected(..) => match bearer(message, port, cluster) {
                 Ok((outcome, lasts)) => {
                     token_lasts = lasts;
                     (Mechanism::OAuthBearer, outcome)
                 }
                 Err((user, login)) => {
-                    self.stage = Stage::TokenRejected(user, login);
+                    self.stage = SaslStage::TokenRejected(user, login);
                     return SaslStep::Answer(answer(INVALID_TOKEN.to_owned(), Duration::ZERO));
                 }
             },
-            Stage::Chosen(Mechanism::Plain) => (Mechanism::Plain, plain(message, port, cluster)),
-            Stage::Chosen(mechanism @ Mechanism::Scram(scram)) => match challenge(message, scram, port, cluster) {
+            SaslStage::Chosen(Mechanism::Plain) => (Mechanism::Plain, plain(message, port, cluster)),
+            SaslStage::Chosen(mechanism @ Mechanism::Scram(scram)) => match challenge(message, scram, port, cluster) {
                 Ok((waiting, message)) => {
-                    self.stage = Stage::Challenged(mechanism, waiting);
+                    self.stage = SaslStage::Challenged(mechanism, waiting);
                     return SaslStep::Answer(answer(message, Duration::ZERO));
                 }
                 Err(outcome) => (mechanism, outcome),
             },
-            Stage::Challenged(mechanism, waiting) => {
+            SaslStage::Challenged(mechanism, waiting) => {
                 let (user, login, challenge) = *waiting;
                 (mechanism, (user, login, challenge.judge(message).ok_or(None)))
             }
-            Stage::Greeting | Stage::LoggedIn | Stage::Failed => unreachable!("SASL messages are only handled during an exchange"),
+            SaslStage::Greeting | SaslStage::LoggedIn | SaslStage::Failed => {
+                unreachable!("SASL messages are only handled during an exchange")
+            }
         };
         if let Some((_, was)) = self.previous.as_ref().filter(|(_, was)| result.is_ok() && *was != user) {
             result = Err(Some(format!("Cannot change principals during re-authentication from User.{was}: User.{user}")));
@@ -261,7 +263,7 @@ impl Sasl {
         };
         // A token limits the session even if `connections.max.reauth.ms` is 0.
         let lasts = Some(cluster.config.max_reauth).filter(|lasts| *lasts > Duration::ZERO).into_iter().chain(token_lasts).min();
-        (self.stage, self.previous) = (Stage::LoggedIn, Some((mechanism, user.clone())));
+        (self.stage, self.previous) = (SaslStage::LoggedIn, Some((mechanism, user.clone())));
         (self.ends, self.ends_with_token) = (lasts.map(|lasts| now.plus(lasts)), lasts == token_lasts);
         SaslStep::Judged { user, login, success: Some(answer(message, lasts.unwrap_or_default())), failure }
     }
@@ -270,7 +272,7 @@ impl Sasl {
 const OTHER_USER: &str = "Authentication failed: Client requested an authorization id that is different from username";
 
 /// Verifies a PLAIN message, which has the form `AUTHZID \0 USER \0 PASSWORD` (RFC 4616).
-fn plain(message: &[u8], port: &PortSecurity, cluster: &BrokerCluster<'_>) -> Outcome {
+fn plain(message: &[u8], port: &PortSecurity, cluster: &BrokerCluster<'_>) -> ExchangeResult {
     let failed = |user: &str, scram, why: &str| (user.to_owned(), Login::Password(scram, Secret::WRONG), Err(Some(why.to_owned())));
     let parts: Vec<&[u8]> = message.split(|byte| *byte == 0).collect();
     // A malformed message could contain the password anywhere, so no part of it is used as a username.
@@ -301,7 +303,7 @@ fn bearer(
     message: &[u8],
     port: &PortSecurity,
     cluster: &BrokerCluster<'_>,
-) -> Result<(Outcome, Option<Duration>), (String, Login)> {
+) -> Result<(ExchangeResult, Option<Duration>), (String, Login)> {
     let Some(InitialResponse { acts_as, token }) = InitialResponse::read(message) else {
         return Ok((("?".to_owned(), INVALID, Err(None)), None));
     };
@@ -325,9 +327,14 @@ fn bearer(
     Ok(((subject, login, result), Some(Duration::from_millis(expires.0.abs_diff(now.0)))))
 }
 
-type Waiting = (Box<(String, Login, Challenge)>, String);
+type PendingScram = (Box<(String, Login, Challenge)>, String);
 
-fn challenge(message: &[u8], scram: ScramMechanism, port: &PortSecurity, cluster: &BrokerCluster<'_>) -> Result<Waiting, Outcome> {
+fn challenge(
+    message: &[u8],
+    scram: ScramMechanism,
+    port: &PortSecurity,
+    cluster: &BrokerCluster<'_>,
+) -> Result<PendingScram, ExchangeResult> {
     let failed =
         |user: &str, why: Option<&str>| (user.to_owned(), Login::Password(scram, Secret::WRONG), Err(why.map(str::to_owned)));
     let first = ClientFirst::read(message).ok_or_else(|| failed("?", None))?;

@@ -6,7 +6,7 @@
 //! it.
 
 use super::KafkaFault;
-use super::clients::sends::{Disorder, Foreign, Stored};
+use super::clients::sends::{Disorder, Foreign, StoredCounts};
 use super::durability::acked::AckedRecord;
 use crate::check::shared::comparison::IsrComparison;
 use crate::check::shared::ledger::CommitAdvance;
@@ -95,7 +95,7 @@ pub(super) enum ObservedChange<'a> {
         epoch: LeaderEpoch,
         end: Offset,
         commit: &'a CommitAdvance,
-        stored: Option<&'a Stored>,
+        stored: Option<&'a StoredCounts>,
     },
     /// The leaders' logs were compared with the logs of the ISR members. The comparison runs when a high watermark, an ISR or a
     /// leader changes, and when records are removed.

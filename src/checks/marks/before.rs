@@ -14,7 +14,7 @@ use tribunal_model::time::{Duration, Instant};
 
 /// The most recent leader of a partition.
 #[derive(Clone, Copy, Debug)]
-struct Leader {
+struct LastLeader {
     process: ProcessId,
     epoch: LeaderEpoch,
     /// The leader's log end offset when it took over.
@@ -32,7 +32,7 @@ struct Replica {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Before {
-    leaders: SortedMap<TopicPartition, Leader>,
+    leaders: SortedMap<TopicPartition, LastLeader>,
     replicas: SortedMap<(TopicPartition, ProcessId), Replica>,
     /// The committed metadata of each partition.
     partitions: SortedMap<TopicPartition, Arc<PartitionFacts>>,
@@ -272,7 +272,7 @@ impl Before {
             ReplicaFact::BecameLeader { partition, epoch, end, .. }
                 if self.leaders.get(partition).is_none_or(|leader| leader.epoch < *epoch) =>
             {
-                self.leaders.insert(*partition, Leader { process: event.process, epoch: *epoch, end: *end });
+                self.leaders.insert(*partition, LastLeader { process: event.process, epoch: *epoch, end: *end });
             }
             ReplicaFact::HighWatermarkAdvanced { partition, new, .. }
             | ReplicaFact::HighWatermarkLearned { partition, new, .. } => {

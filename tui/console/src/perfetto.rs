@@ -46,7 +46,7 @@ pub fn perfetto(events: &[Event], names: &Names, from: Instant, to: Instant) -> 
 
 /// The activity that a Perfetto slice represents. A process has at most one open slice per activity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Subject {
+enum SliceKind {
     /// The process is not running.
     Stopped,
     Fault(FaultIndex, Option<ProcessId>),
@@ -77,7 +77,7 @@ struct Slices<'t> {
     events: &'t [Event],
     names: &'t Names,
     done: Vec<Slice>,
-    open: BTreeMap<(ProcessId, Subject), Slice>,
+    open: BTreeMap<(ProcessId, SliceKind), Slice>,
     /// The producers with acks=0, whose requests receive no response.
     unanswered: BTreeSet<ProcessId>,
     /// The open connections, keyed by their client and number, with their server and purpose.
@@ -93,36 +93,36 @@ impl Slices<'_> {
             Fact::Fault(FaultFact::FaultStruck { fault, target }) => {
                 let name = self.names.fault_in_short(*fault);
                 let world = Event { process: ProcessId::World, ..event.clone() };
-                self.begin(&world, Subject::Fault(*fault, *target), "faults".to_owned(), name);
+                self.begin(&world, SliceKind::Fault(*fault, *target), "faults".to_owned(), name);
             }
             Fact::Fault(FaultFact::FaultHealed { fault, target }) => {
-                self.end(ProcessId::World, Subject::Fault(*fault, *target), event.at);
+                self.end(ProcessId::World, SliceKind::Fault(*fault, *target), event.at);
             }
             Fact::Controller(ControllerFact::ControllerActivated { epoch }) => {
-                self.begin(event, Subject::ActiveController, "active controller".to_owned(), format!("epoch {}", epoch.0));
+                self.begin(event, SliceKind::ActiveController, "active controller".to_owned(), format!("epoch {}", epoch.0));
             }
             Fact::Controller(ControllerFact::ControllerDeactivated { .. }) => {
-                self.end(event.process, Subject::ActiveController, event.at);
+                self.end(event.process, SliceKind::ActiveController, event.at);
             }
             Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, .. }) => {
                 let track = format!("leads {}", self.names.partition(*partition));
-                self.end(event.process, Subject::Leader(*partition), event.at);
-                self.begin(event, Subject::Leader(*partition), track, format!("epoch {}", epoch.0));
+                self.end(event.process, SliceKind::Leader(*partition), event.at);
+                self.begin(event, SliceKind::Leader(*partition), track, format!("epoch {}", epoch.0));
             }
             Fact::Replica(
                 ReplicaFact::BecameFollower { partition, .. }
                 | ReplicaFact::ReplicaResigned { partition, .. }
                 | ReplicaFact::ReplicaOffline { partition, .. },
-            ) => self.end(event.process, Subject::Leader(*partition), event.at),
+            ) => self.end(event.process, SliceKind::Leader(*partition), event.at),
             _ => {}
         }
     }
 
     fn observe_world(&mut self, event: &Event, fact: &WorldFact) {
         if fact.is_end_of_process() {
-            let of_process = (event.process, Subject::Stopped)..;
+            let of_process = (event.process, SliceKind::Stopped)..;
             let open = self.open.range(of_process).take_while(|((process, _), _)| *process == event.process);
-            let subjects: Vec<Subject> = open.map(|((_, subject), _)| *subject).collect();
+            let subjects: Vec<SliceKind> = open.map(|((_, subject), _)| *subject).collect();
             subjects.into_iter().for_each(|subject| self.end(event.process, subject, event.at));
             // The connections of a terminated process end without a `ConnectionClosed` event.
             let own = self.connections.keys().filter(|(client, _)| *client == event.process);
@@ -130,10 +130,12 @@ impl Slices<'_> {
             own.into_iter().for_each(|connection| self.close(event, connection));
         }
         match fact {
-            WorldFact::ProcessStarted { .. } | WorldFact::ProcessResumed {} => self.end(event.process, Subject::Stopped, event.at),
-            WorldFact::ProcessPaused {} => self.begin(event, Subject::Stopped, "not running".to_owned(), self.words(event)),
+            WorldFact::ProcessStarted { .. } | WorldFact::ProcessResumed {} => {
+                self.end(event.process, SliceKind::Stopped, event.at)
+            }
+            WorldFact::ProcessPaused {} => self.begin(event, SliceKind::Stopped, "not running".to_owned(), self.words(event)),
             _ if fact.is_end_of_process() => {
-                self.begin(event, Subject::Stopped, "not running".to_owned(), self.words(event));
+                self.begin(event, SliceKind::Stopped, "not running".to_owned(), self.words(event));
             }
             _ => {}
         }
@@ -146,18 +148,18 @@ impl Slices<'_> {
                     self.unanswered.insert(event.process);
                 }
                 let name = format!("send {send} to {}", self.names.partition(*partition));
-                self.begin(event, Subject::Send(*send), "sends".to_owned(), name);
+                self.begin(event, SliceKind::Send(*send), "sends".to_owned(), name);
             }
             ClientFact::SendAcknowledged { send, .. }
             | ClientFact::SendUnknown { send, .. }
             | ClientFact::SendFailed { send, .. } => {
-                self.end(event.process, Subject::Send(*send), event.at);
+                self.end(event.process, SliceKind::Send(*send), event.at);
             }
             ClientFact::TransactionCalled { call, .. } => {
-                self.begin(event, Subject::TransactionCall, "transactions".to_owned(), call.text().to_owned());
+                self.begin(event, SliceKind::TransactionCall, "transactions".to_owned(), call.text().to_owned());
             }
             ClientFact::TransactionReturned { .. } | ClientFact::TransactionCallRefused { .. } => {
-                self.end(event.process, Subject::TransactionCall, event.at);
+                self.end(event.process, SliceKind::TransactionCall, event.at);
             }
             _ => {}
         }
@@ -166,10 +168,10 @@ impl Slices<'_> {
     fn observe_network(&mut self, event: &Event, fact: &NetworkFact) {
         match fact {
             NetworkFact::MessageSent { to, message } if message.is_response => {
-                self.end(event.process, Subject::Handled(*to, message.purpose, message.correlation), event.at);
+                self.end(event.process, SliceKind::Handled(*to, message.purpose, message.correlation), event.at);
             }
             NetworkFact::MessageSent { to, message } => {
-                let subject = Subject::Asked(*to, message.purpose, message.correlation);
+                let subject = SliceKind::Asked(*to, message.purpose, message.correlation);
                 self.begin_request(event, event.process, subject, *message, (event.step, true));
             }
             NetworkFact::MessageDelivered { sent, from, connection } => {
@@ -179,11 +181,11 @@ impl Slices<'_> {
                     return;
                 };
                 if message.is_response {
-                    self.end(event.process, Subject::Asked(*from, message.purpose, message.correlation), event.at);
+                    self.end(event.process, SliceKind::Asked(*from, message.purpose, message.correlation), event.at);
                 } else {
-                    let subject = Subject::Handled(*from, message.purpose, message.correlation);
+                    let subject = SliceKind::Handled(*from, message.purpose, message.correlation);
                     self.begin_request(event, *from, subject, *message, (*sent, false));
-                    let asked = Subject::Asked(event.process, message.purpose, message.correlation);
+                    let asked = SliceKind::Asked(event.process, message.purpose, message.correlation);
                     for key in [(event.process, subject), (*from, asked)] {
                         let of_request = self.open.get_mut(&key).filter(|slice| slice.arrow.is_some_and(|(step, _)| step == *sent));
                         of_request.into_iter().for_each(|slice| _ = slice.connection.get_or_insert(*connection));
@@ -207,8 +209,8 @@ impl Slices<'_> {
     fn close(&mut self, event: &Event, connection: ConnectionNumber) {
         let client = event.process;
         let Some((server, purpose)) = self.connections.remove(&(client, connection)) else { return };
-        let asked = |correlation| (client, Subject::Asked(server, purpose, CorrelationId(correlation)));
-        let handled = |correlation| (server, Subject::Handled(client, purpose, CorrelationId(correlation)));
+        let asked = |correlation| (client, SliceKind::Asked(server, purpose, CorrelationId(correlation)));
+        let handled = |correlation| (server, SliceKind::Handled(client, purpose, CorrelationId(correlation)));
         let pending = self.open.range(asked(0)..=asked(u32::MAX)).chain(self.open.range(handled(0)..=handled(u32::MAX)));
         // An external client can have several connections to one server.
         let pending = pending.filter(|(_, slice)| slice.connection.is_none_or(|own| own == connection));
@@ -216,7 +218,7 @@ impl Slices<'_> {
         pending.into_iter().for_each(|(process, subject)| self.end(process, subject, event.at));
     }
 
-    fn begin_request(&mut self, event: &Event, client: ProcessId, subject: Subject, message: MessageFacts, arrow: (Step, bool)) {
+    fn begin_request(&mut self, event: &Event, client: ProcessId, subject: SliceKind, message: MessageFacts, arrow: (Step, bool)) {
         let verb = if arrow.1 { "requests" } else { "handles" };
         let partition = message.partition.map_or_else(String::new, |partition| format!(" {}", self.names.partition(partition)));
         let name = format!("{}{partition}", message.api.text());
@@ -233,13 +235,13 @@ impl Slices<'_> {
         event.text(self.names, self.events).words
     }
 
-    fn begin(&mut self, event: &Event, subject: Subject, track: String, name: String) {
+    fn begin(&mut self, event: &Event, subject: SliceKind, track: String, name: String) {
         let Event { process, at, step, .. } = *event;
         self.end(process, subject, at);
         self.open.insert((process, subject), Slice { process, track, name, from: at, to: at, step, arrow: None, connection: None });
     }
 
-    fn end(&mut self, process: ProcessId, subject: Subject, at: Instant) {
+    fn end(&mut self, process: ProcessId, subject: SliceKind, at: Instant) {
         if let Some(slice) = self.open.remove(&(process, subject)) {
             self.done.push(Slice { to: at, ..slice });
         }

@@ -23,7 +23,7 @@ pub struct Score {
     pub skipped: usize,
 }
 
-struct Narrator<'a, O> {
+struct PlainNarrator<'a, O> {
     recording: &'a Recording,
     out: O,
     /// Whether to replace non-ASCII letters in the output, in addition to non-ASCII symbols.
@@ -34,7 +34,7 @@ struct Narrator<'a, O> {
 
 /// Writes the narration to `out` and reads one answer per line from `answers`. Returns an error if reading or writing fails.
 pub fn narrate(recording: &Recording, mut answers: impl BufRead, out: impl Write, ascii: bool) -> io::Result<Score> {
-    let mut narrator = Narrator { recording, out, ascii, narrated_to: None };
+    let mut narrator = PlainNarrator { recording, out, ascii, narrated_to: None };
     let guide = &recording.guide;
     let mut score = Score { questions: guide.questions().count(), ..Score::default() };
     narrator.begin(guide)?;
@@ -57,7 +57,7 @@ pub fn narrate(recording: &Recording, mut answers: impl BufRead, out: impl Write
     Ok(score)
 }
 
-impl<O: Write> Narrator<'_, O> {
+impl<O: Write> PlainNarrator<'_, O> {
     /// Writes a line, replacing control characters so that a scenario's text cannot send them to a terminal.
     fn line(&mut self, text: &str) -> io::Result<()> {
         let safe: String = text.chars().map(|letter| if tribunal::trace::keys::is_plain(letter) { letter } else { '?' }).collect();

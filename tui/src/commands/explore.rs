@@ -22,7 +22,7 @@ use tribunal_console::files::{CommandPaths, OutputKind, quoted, replace};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::search::file::ResultsFile;
-use tribunal_console::search::report::{Repeat, Report, print_verdict};
+use tribunal_console::search::report::{Repeat, SearchReport, print_verdict};
 use tribunal_console::search::results::{Head, of_batch, of_failure};
 use tribunal_console::source::{Changes, find, seeds};
 use tribunal_console::stopwatch::Stopwatch;
@@ -126,7 +126,8 @@ impl Explore {
             let speed = [("events_per_second", json!(rates.0)), ("turns_per_second", json!(rates.1))];
             stream.end(&of_batch(&batch, &verdict, &repeat, speed))?;
         } else {
-            let report = Report { name: &scenario.name, repeat: &repeat, batch: &batch, rates: Some(rates), has_marks: self.marks };
+            let report =
+                SearchReport { name: &scenario.name, repeat: &repeat, batch: &batch, rates: Some(rates), has_marks: self.marks };
             report.print()?;
             if is_interrupted.load(Ordering::SeqCst) {
                 output::line(&format!("\ninterrupted after {} of {}", batch.seeds, counted(plan.count(), "seed")))?;

@@ -11,7 +11,7 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::search::combined::CombinedRuns;
 use tribunal_console::search::file::{ReadResults, read};
 use tribunal_console::search::missing::missing_runs;
-use tribunal_console::search::report::{Report, print_verdict};
+use tribunal_console::search::report::{SearchReport, print_verdict};
 use tribunal_console::search::results::{of_batch, of_failure};
 
 /// Combine the files written by `explore --results` on one or more machines, and report each kind of failure and any missing shards
@@ -55,7 +55,7 @@ impl Merge {
             output::line(&of_batch(&batch, &verdict, &repeat, more).to_string())?;
         } else {
             let name = output::in_line(&head.explore);
-            Report { name: &name, repeat: &repeat, batch: &batch, rates: None, has_marks: self.marks }.print()?;
+            SearchReport { name: &name, repeat: &repeat, batch: &batch, rates: None, has_marks: self.marks }.print()?;
             print_verdict(&verdict)?;
         }
         Ok((&verdict).into())

@@ -211,7 +211,7 @@ fn work(server: &Server, site: &Site<'_>, tabs: &Tabs<'_>) -> io::Result<()> {
 
 /// Sends a response in a single write. With several writes, the operating system would delay the last write for 40 ms, until the
 /// browser had acknowledged the earlier data.
-fn send(request: Request, answer: Answer) -> io::Result<()> {
+fn send(request: Request, answer: HttpResponse) -> io::Result<()> {
     let mut bytes = Vec::new();
     let is_head = *request.method() == Method::Head;
     answer.raw_print(&mut bytes, request.http_version().clone(), request.headers(), is_head, None)?;
@@ -220,7 +220,7 @@ fn send(request: Request, answer: Answer) -> io::Result<()> {
     out.flush()
 }
 
-type Answer = Response<io::Cursor<Vec<u8>>>;
+type HttpResponse = Response<io::Cursor<Vec<u8>>>;
 
 struct Site<'a> {
     /// The local address of the server.
@@ -234,7 +234,7 @@ fn html(public: Option<&str>) -> String {
     moving::with_first_picture(&tribunal_site::INDEX.replace(own, &format!("{own}{}", public.unwrap_or_default())))
 }
 
-fn answer(request: &mut Request, site: &Site<'_>, ask: impl FnOnce(&str, &str) -> Option<String>) -> Answer {
+fn answer(request: &mut Request, site: &Site<'_>, ask: impl FnOnce(&str, &str) -> Option<String>) -> HttpResponse {
     let host = site.host;
     let header = |name: &'static str| {
         request.headers().iter().find(|header| header.field.equiv(name)).map_or("", |header| header.value.as_str())
@@ -277,22 +277,22 @@ fn answer(request: &mut Request, site: &Site<'_>, ask: impl FnOnce(&str, &str) -
     }
 }
 
-fn plain(status: u16, text: &str) -> Answer {
+fn plain(status: u16, text: &str) -> HttpResponse {
     file("text/plain", text).with_status_code(status)
 }
 
-fn file(kind: &str, text: &str) -> Answer {
+fn file(kind: &str, text: &str) -> HttpResponse {
     guarded(kind, "default-src 'self'; img-src 'self' data:; frame-ancestors 'none'", text)
 }
 
 /// Builds the response for an animation. The content security policy allows inline styles, because an animation embeds its style
 /// sheet.
-fn picture(text: &str) -> Answer {
+fn picture(text: &str) -> HttpResponse {
     guarded("image/svg+xml", "default-src 'none'; style-src 'unsafe-inline'", text)
 }
 
 /// Builds a response with the content security policy `policy`, which blocks external resources and embedding in other pages.
-fn guarded(kind: &str, policy: &str, text: &str) -> Answer {
+fn guarded(kind: &str, policy: &str, text: &str) -> HttpResponse {
     let headers = [
         ("Content-Type", format!("{kind}; charset=utf-8")),
         ("Content-Security-Policy", policy.to_owned()),

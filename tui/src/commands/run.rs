@@ -13,7 +13,7 @@ use tribunal_console::files::{self, CommandPaths, OutputKind};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::run::distances::DistanceCosts;
 use tribunal_console::run::printer::Printer;
-use tribunal_console::run::report::{Events, Report};
+use tribunal_console::run::report::{Events, RunReport};
 use tribunal_console::source::ScenarioOptions;
 use tribunal_console::stopwatch::Stopwatch;
 use tribunal_console::{history, json, output};
@@ -148,7 +148,7 @@ impl Run {
 
     fn print(&self, scenario: &Scenario, outcome: &Outcome) -> Result<(), Problem> {
         let command = self.options.command_as_typed(&scenario.settings);
-        let report = Report { scenario, outcome, command, printer: Printer::stdout() };
+        let report = RunReport { scenario, outcome, command, printer: Printer::stdout() };
         report.print_problems()?;
         match outcome.trace.as_ref().filter(|_| !self.quiet) {
             None => report.print_result(true),

@@ -24,7 +24,7 @@ pub(super) struct SendHistory {
     /// The counter that numbers records in the order in which they were sent.
     count: u64,
     /// The failed attempts, which the producer may retry.
-    given_up: BTreeMap<Sender, Vec<Attempt>>,
+    given_up: BTreeMap<RetryIdentity, Vec<Attempt>>,
     pub(super) queued: QueueTimes,
     /// Links each connection to an earlier connection from the same producer, if one is known.
     earlier: BTreeMap<ConnectionNumber, ConnectionNumber>,
@@ -34,7 +34,7 @@ pub(super) struct SendHistory {
 #[derive(Clone, Debug)]
 pub(super) struct SentContent {
     pub(super) record: Arc<SentRecord>,
-    arrivals: Vec<Arrival>,
+    arrivals: Vec<SendPosition>,
     /// The number of sends, assuming that a retry can have a new timestamp.
     times: usize,
     /// The number of distinct sends, assuming that a retried record keeps its original timestamp.
@@ -45,7 +45,7 @@ pub(super) struct SentContent {
 
 /// A record's position in the send order, and the connection over which the record first arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Arrival {
+struct SendPosition {
     partition: TopicPartition,
     number: u64,
     connection: ConnectionNumber,
@@ -54,7 +54,7 @@ struct Arrival {
 /// The properties that a record shares with its retry. The partition is not included, because a record without a key may be retried
 /// on another partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Sender {
+struct RetryIdentity {
     by: ProcessId,
     topic: TopicId,
     digest: Digest,
@@ -69,7 +69,7 @@ pub(super) struct Attempt {
     /// Whether the send has already been counted as slow.
     pub(super) is_slow: bool,
     /// The sender, timestamp and arrival index of a record from an external application.
-    of: Option<(Sender, Timestamp, usize)>,
+    of: Option<(RetryIdentity, Timestamp, usize)>,
 }
 
 impl Attempt {
@@ -90,7 +90,7 @@ impl SendHistory {
         record: &Arc<SentRecord>,
         connection: ConnectionNumber,
     ) -> Attempt {
-        let sender = Sender { by, topic: partition.topic, digest: record.digest };
+        let sender = RetryIdentity { by, topic: partition.topic, digest: record.digest };
         let content = self.contents.entry((partition.topic, record.digest)).or_insert_with(|| SentContent::new(record));
         content.last_step = step;
         let given_up = self.given_up.entry(sender).or_default();
@@ -107,7 +107,7 @@ impl SendHistory {
         let first = if let Some(arrival) = content.arrivals.get(index) {
             arrival.connection
         } else {
-            content.arrivals.push(Arrival { partition, number: self.count, connection });
+            content.arrivals.push(SendPosition { partition, number: self.count, connection });
             self.count += 1;
             connection
         };

@@ -99,7 +99,7 @@ struct AcknowledgedRecord {
 
 /// A truncation that removed all records from offset `to` onward.
 #[derive(Clone, Debug)]
-struct Shrink {
+struct Truncation {
     to: Offset,
     /// The digests of the removed records. An entry is `None` if the record is unknown.
     gone: Vec<Option<Digest>>,
@@ -107,10 +107,10 @@ struct Shrink {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Records {
+struct AcknowledgedRecords {
     all: Vec<AcknowledgedRecord>,
     lost: usize,
-    shrinks: BTreeMap<ProcessId, Vec<Shrink>>,
+    shrinks: BTreeMap<ProcessId, Vec<Truncation>>,
     unclean_in: Option<LeaderEpoch>,
     elections: Elections,
     /// The time at which the newest leader took over.
@@ -121,7 +121,7 @@ struct Records {
 
 /// The state of a log before an event.
 #[derive(Clone, Copy, Debug)]
-struct Before {
+struct LogBefore {
     partition: TopicPartition,
     end: Offset,
     disk: DiskState,
@@ -131,8 +131,8 @@ struct Before {
 /// Tracks all acknowledged records and whether they were lost.
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Losses {
-    partitions: BTreeMap<TopicPartition, Records>,
-    before: Vec<Before>,
+    partitions: BTreeMap<TopicPartition, AcknowledgedRecords>,
+    before: Vec<LogBefore>,
     /// The servers that crashed, lost their disks and have not restarted yet, each with the time of the crash.
     without_disk: BTreeMap<ProcessId, Instant>,
 }
@@ -145,7 +145,7 @@ impl Losses {
             .filter_map(|ledger| {
                 let copy = ledger.copy(process)?;
                 let (partition, committed_end) = (ledger.partition, ledger.committed_end());
-                Some(Before { partition, end: copy.end(), disk: copy.disk, committed_end })
+                Some(LogBefore { partition, end: copy.end(), disk: copy.disk, committed_end })
             })
             .collect();
     }
@@ -184,7 +184,7 @@ impl Losses {
             shrinks.retain(|earlier| earlier.to < copy.end());
             let entry = |offset| copy.entry_cut_off(offset).or_else(|| partition.entry_before_loss(copy, offset));
             let gone = (copy.end().0..before.end.0).map(|offset| entry(Offset(offset)).map(|entry| entry.digest)).collect();
-            shrinks.push(Shrink { to: copy.end(), gone, cause });
+            shrinks.push(Truncation { to: copy.end(), gone, cause });
         }
     }
 
@@ -337,7 +337,7 @@ impl Losses {
     }
 
     /// Returns the cause of the record's last removal, if the partition has no leader and no replica has the record.
-    fn gone_for_good(&self, ledger: &PartitionLedger, records: &Records, record: &AcknowledgedRecord) -> Option<Cause> {
+    fn gone_for_good(&self, ledger: &PartitionLedger, records: &AcknowledgedRecords, record: &AcknowledgedRecord) -> Option<Cause> {
         let has = |copy: &&LogCopy| ledger.holds(copy, record.offset, record.digest);
         if ledger.newest_leader.is_some()
             || ledger.copies().iter().any(|copy| has(&copy) && !self.without_disk.contains_key(&copy.process))
@@ -386,7 +386,7 @@ impl Occasions {
     }
 }
 
-impl Records {
+impl AcknowledgedRecords {
     /// Determines why the newest leader lacks a record. Either the leader's log lost the record, or the leader never had it.
     fn cause(&self, leader: &LogCopy, record: &AcknowledgedRecord, committed_end: Offset) -> Cause {
         // First check whether the record was removed from the leader's own log. If it was, that removal caused the loss, regardless
@@ -413,7 +413,7 @@ impl Records {
     }
 }
 
-impl Shrink {
+impl Truncation {
     /// Returns whether this removal deleted the given record rather than a different record at the same offset.
     fn took(&self, record: &AcknowledgedRecord) -> bool {
         let index = record.offset.0.checked_sub(self.to.0).and_then(|index| usize::try_from(index).ok());

@@ -25,7 +25,7 @@ const SEARCH: Duration = Duration(2_000_000);
 pub(super) struct QueueTimes {
     /// The amount by which the applications' clocks are ahead of the simulated clock, in microseconds.
     ahead_us: i64,
-    producers: BTreeMap<ProcessId, Lags>,
+    producers: BTreeMap<ProcessId, QueueDelays>,
     /// The topic of the first record with each timestamp.
     topics: BTreeMap<Timestamp, TopicId>,
 }
@@ -33,7 +33,7 @@ pub(super) struct QueueTimes {
 /// Statistics on the lag between a record's timestamp and its first send attempt, in microseconds. The lag includes any skew in the
 /// application's clock.
 #[derive(Clone, Copy, Debug, Default)]
-struct Lags {
+struct QueueDelays {
     records: u32,
     least: i64,
     most: i64,
@@ -51,7 +51,7 @@ impl QueueTimes {
         let now = i64::try_from(at.0).unwrap_or(i64::MAX).saturating_add(self.ahead_us);
         let lag = now.saturating_sub((timestamp.0 - Timestamp::RUN_START.0).saturating_mul(1_000));
         let is_copied = *self.topics.entry(timestamp).or_insert(topic) != topic;
-        let lags = self.producers.entry(by).or_insert(Lags { least: lag, most: lag, ..Lags::default() });
+        let lags = self.producers.entry(by).or_insert(QueueDelays { least: lag, most: lag, ..QueueDelays::default() });
         lags.copies_timestamps |= is_copied;
         let noticed = i64::try_from(NOTICED.0).unwrap_or(i64::MAX);
         let is_clock = lags.records >= KNOWN_FROM && lags.most - lags.least < noticed && !lags.copies_timestamps;

@@ -7,7 +7,7 @@ use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::time::Instant;
 
 #[derive(Clone, Debug)]
-struct Timeline {
+struct PartitionTimes {
     /// The time at which the partition first had a leader.
     created: Instant,
     /// Pairs of an exclusive end offset and the time at which the records below that offset became readable.
@@ -15,13 +15,13 @@ struct Timeline {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Readable(BTreeMap<TopicPartition, Timeline>);
+pub(super) struct Readable(BTreeMap<TopicPartition, PartitionTimes>);
 
 impl Readable {
     /// Updates a partition after its committed log has changed. Returns whether the committed log became shorter.
     pub(super) fn update(&mut self, at: Instant, ledger: &PartitionLedger) -> bool {
         let end = ledger.committed_end();
-        let ends = &mut self.0.entry(ledger.partition).or_insert_with(|| Timeline { created: at, ends: Vec::new() }).ends;
+        let ends = &mut self.0.entry(ledger.partition).or_insert_with(|| PartitionTimes { created: at, ends: Vec::new() }).ends;
         let (mut since, mut was_truncated) = (at, false);
         // The committed log shrinks when a new leader lacks records. For the surviving records, preserve the time at which they
         // first became readable.

@@ -2,7 +2,7 @@
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use crate::check::shared::digests::{Digests, Tally};
+use crate::check::shared::digests::{Digests, SendCounts};
 use crate::check::shared::ledger::{CommitAdvance, PartitionLedger};
 use crate::check::shared::log_copy::{ComparedRecord, LogCopy};
 use tribunal_model::event::PollFacts;
@@ -77,7 +77,7 @@ pub(in crate::check) struct ExtraCopy {
 
 /// A summary of newly committed records, including any duplicates among them.
 #[derive(Clone, Copy, Debug, Default)]
-pub(in crate::check) struct Stored {
+pub(in crate::check) struct StoredCounts {
     /// The number of records that must be stored only once.
     pub(in crate::check) promised: u64,
     /// The number of records that may be stored twice because they were resent.
@@ -162,7 +162,7 @@ impl ClientSends {
                 None => None,
                 Some(tally) => {
                     tally.note_read(record.offset);
-                    let Tally { sent, read, is_repeated, .. } = *tally;
+                    let SendCounts { sent, read, is_repeated, .. } = *tally;
                     if is_repeated || read <= sent {
                         continue;
                     }
@@ -175,8 +175,8 @@ impl ClientSends {
     }
 
     /// Counts the newly committed records and detects duplicates among them.
-    pub(in crate::check) fn store(&mut self, ledger: &PartitionLedger, commit: &CommitAdvance) -> Stored {
-        let mut stored = Stored::default();
+    pub(in crate::check) fn store(&mut self, ledger: &PartitionLedger, commit: &CommitAdvance) -> StoredCounts {
+        let mut stored = StoredCounts::default();
         for offset in (commit.from.0..commit.to.0).map(Offset) {
             let Some(entry) = ledger.committed(offset) else { break };
             let Some(tally) = self.digests.get_mut(ledger.partition, entry.digest) else { continue };

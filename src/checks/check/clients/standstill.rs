@@ -15,11 +15,11 @@ use tribunal_model::time::{Duration, Instant};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Standstill {
-    readers: SortedMap<ProcessId, Progress>,
+    readers: SortedMap<ProcessId, ConsumerProgress>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Progress {
+struct ConsumerProgress {
     /// The consumer's next offset in each partition.
     positions: SortedMap<TopicPartition, Offset>,
     /// The last time that the consumer made progress in any partition. A backlog in one partition can delay the other partitions.

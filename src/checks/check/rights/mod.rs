@@ -20,7 +20,7 @@ const REQUESTS_MAX: usize = 20_000;
 
 /// A client's identity and the broker's ACLs at the time that a request arrived.
 #[derive(Clone, Debug)]
-struct Arrival {
+struct AclsAtArrival {
     client: Arc<Identity>,
     access: Access,
     acls: Arc<Acls>,
@@ -34,7 +34,7 @@ struct RequestRights {
     brokers: SortedMap<ProcessId, (Offset, Arc<Acls>)>,
     clients: SortedMap<ConnectionNumber, (Arc<Identity>, Access)>,
     /// The deliveries of each request, keyed by the step at which the request was sent. The network may deliver a request twice.
-    requests: SortedMap<Step, Vec<Arrival>>,
+    requests: SortedMap<Step, Vec<AclsAtArrival>>,
     /// Whether the run uses authentication or ACLs. Most runs use neither feature, and tracking must not slow those runs down.
     is_on: bool,
 }
@@ -82,7 +82,7 @@ impl RequestRights {
                 }
             }
             Fact::Network(NetworkFact::LoginRefused { identity, .. } | NetworkFact::TokenRefused { identity, .. }) => {
-                let nobody = Arrival { client: Arc::clone(identity), access: Access::ByAcls, acls: Arc::default() };
+                let nobody = AclsAtArrival { client: Arc::clone(identity), access: Access::ByAcls, acls: Arc::default() };
                 self.requests.entry(event.trail.origin).or_default().push(nobody);
             }
             Fact::Network(NetworkFact::MessageDelivered { sent, connection, .. })
@@ -115,7 +115,7 @@ impl RequestRights {
     fn arrive(&mut self, request: Step, broker: ProcessId, connection: ConnectionNumber) {
         let Some((client, access)) = self.clients.get(&connection).cloned() else { return };
         let acls = self.brokers.get(&broker).map(|(_, acls)| Arc::clone(acls)).unwrap_or_default();
-        self.requests.entry(request).or_default().push(Arrival { client, access, acls });
+        self.requests.entry(request).or_default().push(AclsAtArrival { client, access, acls });
         if self.requests.len() > REQUESTS_MAX {
             self.requests.pop_first();
         }
@@ -126,7 +126,7 @@ impl RequestRights {
     fn judge(&self, request: Step, operation: Operation, topic: &str) -> Option<Result<(), &Identity>> {
         let arrivals = self.requests.get(&request)?;
         let first = arrivals.first().filter(|first| first.access != Access::Unchecked)?;
-        let may = |one: &Arrival| {
+        let may = |one: &AclsAtArrival| {
             Rights { client: &one.client, access: one.access, acls: &one.acls }.may(operation, ResourceKind::Topic, topic)
         };
         Some(if arrivals.iter().any(may) { Ok(()) } else { Err(&first.client) })

@@ -7,7 +7,7 @@ use tribunal_model::ids::{Digest, Offset, TopicPartition};
 
 /// The number of times that one record was sent, stored and read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(in crate::check) struct Tally {
+pub(in crate::check) struct SendCounts {
     /// The number of times that an application sent the record to this partition.
     pub(in crate::check) sent: u32,
     /// The number of offsets at which the committed log contains the record.
@@ -21,7 +21,7 @@ pub(in crate::check) struct Tally {
     pub(in crate::check) is_repeated: bool,
 }
 
-impl Tally {
+impl SendCounts {
     pub(in crate::check) fn note_read(&mut self, offset: Offset) {
         if offset >= self.read_end {
             self.read += 1;
@@ -33,13 +33,13 @@ impl Tally {
 /// The send, commit and read counts of all records in a run.
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Digests {
-    slots: Vec<Option<(TopicPartition, Digest, Tally)>>,
+    slots: Vec<Option<(TopicPartition, Digest, SendCounts)>>,
     taken: usize,
 }
 
 impl Digests {
     /// Returns the counts for a record, or `None` if the record was never sent.
-    pub(in crate::check) fn get_mut(&mut self, partition: TopicPartition, digest: Digest) -> Option<&mut Tally> {
+    pub(in crate::check) fn get_mut(&mut self, partition: TopicPartition, digest: Digest) -> Option<&mut SendCounts> {
         let index = self.find(partition, digest)?;
         match self.slots.get_mut(index) {
             Some(Some((_, _, tally))) => Some(tally),
@@ -48,7 +48,7 @@ impl Digests {
     }
 
     /// Returns the counts for a record, creating an entry if necessary.
-    pub(in crate::check) fn entry(&mut self, partition: TopicPartition, digest: Digest) -> &mut Tally {
+    pub(in crate::check) fn entry(&mut self, partition: TopicPartition, digest: Digest) -> &mut SendCounts {
         if self.taken * 2 >= self.slots.len() {
             self.grow();
         }
@@ -57,7 +57,7 @@ impl Digests {
         if slot.is_none() {
             self.taken += 1;
         }
-        let (_, _, tally) = slot.get_or_insert((partition, digest, Tally::default()));
+        let (_, _, tally) = slot.get_or_insert((partition, digest, SendCounts::default()));
         tally
     }
 

@@ -2,7 +2,7 @@
 
 use tribunal_model::sorted::SortedMap;
 
-use super::log::Fate;
+use super::log::TransactionEnd;
 use tribunal_model::event::{ClientFact, TransactionCall, TransactionalId};
 use tribunal_model::ids::{Digest, ProcessId, TopicPartition};
 
@@ -87,10 +87,10 @@ impl ApplicationTransactions {
     }
 
     /// Notes that one of the transaction's records was committed or aborted in a log.
-    pub(in super::super) fn note(&mut self, index: usize, fate: Fate) {
+    pub(in super::super) fn note(&mut self, index: usize, fate: TransactionEnd) {
         if let Some(transaction) = self.all.get_mut(index) {
-            transaction.is_committed |= fate == Fate::Committed;
-            transaction.is_aborted |= fate == Fate::Aborted;
+            transaction.is_committed |= fate == TransactionEnd::Committed;
+            transaction.is_aborted |= fate == TransactionEnd::Aborted;
         }
     }
 }

@@ -22,16 +22,16 @@ use tribunal_model::event::{ClientFact, Fact, GroupFact, GroupId};
 use tribunal_model::ids::{Offset, ProcessId, SendId, TopicPartition};
 
 /// An input record, identified by the consuming group, the partition and the offset.
-type Source = (GroupId, TopicPartition, Offset);
+type InputRecord = (GroupId, TopicPartition, Offset);
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct ExactlyOnce {
     /// Maps each output record that has not been stored yet to its input record.
-    sent: SortedMap<(ProcessId, SendId), Source>,
+    sent: SortedMap<(ProcessId, SendId), InputRecord>,
     /// Maps each stored output record to its input record.
-    stored: SortedMap<(TopicPartition, Offset), Source>,
+    stored: SortedMap<(TopicPartition, Offset), InputRecord>,
     /// Maps each input record to its committed output records.
-    results: SortedMap<Source, Vec<Place>>,
+    results: SortedMap<InputRecord, Vec<Place>>,
     /// The offset that each group has committed for each partition.
     committed: SortedMap<(GroupId, TopicPartition), Offset>,
     finding: Finding,

@@ -9,18 +9,18 @@ use tribunal_model::ids::{LeaderEpoch, Offset, ProducerId};
 
 /// The state of the transaction that a record belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in super::super) enum Fate {
+pub(in super::super) enum TransactionEnd {
     Open,
     Committed,
     Aborted,
 }
 
 /// The first and last offsets of a batch.
-type Batch = (Offset, Offset);
+type BatchOffsets = (Offset, Offset);
 
 #[derive(Clone, Copy, Debug)]
 struct LoggedTransaction {
-    fate: Fate,
+    fate: TransactionEnd,
     first: Offset,
 }
 
@@ -28,7 +28,7 @@ struct LoggedTransaction {
 #[derive(Clone, Debug)]
 pub(in super::super) struct EndedTransaction {
     pub(in super::super) is_committed: bool,
-    pub(in super::super) batches: Vec<Batch>,
+    pub(in super::super) batches: Vec<BatchOffsets>,
 }
 
 /// A batch or marker that a leader wrote.
@@ -50,7 +50,7 @@ enum LogWrite {
 pub(in super::super) struct CopyTransactions {
     epoch: LeaderEpoch,
     /// The most recently appended batch and its leader epoch.
-    last: Option<(Batch, LeaderEpoch)>,
+    last: Option<(BatchOffsets, LeaderEpoch)>,
     /// All batches and markers that any leader has written since the first transaction. The map includes writes by a replaced
     /// leader that has not stepped down yet, because a later leader may have replicated them.
     written: SortedMap<(Offset, LeaderEpoch), LogWrite>,
@@ -122,7 +122,7 @@ impl CopyTransactions {
             LogWrite::Batch { last, producer, begins } => {
                 if begins {
                     self.open.insert(producer, self.all.len());
-                    self.all.push(LoggedTransaction { fate: Fate::Open, first: base });
+                    self.all.push(LoggedTransaction { fate: TransactionEnd::Open, first: base });
                 }
                 if let Some(index) = self.open.get(&producer) {
                     self.batches.insert(base, (last, *index));
@@ -134,7 +134,7 @@ impl CopyTransactions {
                 self.markers.insert(base, ended);
                 let index = ended?;
                 let transaction = self.all.get_mut(index)?;
-                transaction.fate = if is_committed { Fate::Committed } else { Fate::Aborted };
+                transaction.fate = if is_committed { TransactionEnd::Committed } else { TransactionEnd::Aborted };
                 let of_it = self.batches.range(transaction.first..base).filter(|(_, (_, other))| *other == index);
                 Some(EndedTransaction { is_committed, batches: of_it.map(|(base, (last, _))| (*base, *last)).collect() })
             }
@@ -142,7 +142,7 @@ impl CopyTransactions {
     }
 
     /// Returns the state of the record's transaction, or `None` if the record is not transactional.
-    pub(in super::super) fn fate(&self, offset: Offset) -> Option<Fate> {
+    pub(in super::super) fn fate(&self, offset: Offset) -> Option<TransactionEnd> {
         let (_, (last, index)) = self.batches.range(..=offset).next_back()?;
         self.all.get(*index).filter(|_| offset <= *last).map(|transaction| transaction.fate)
     }
@@ -161,7 +161,7 @@ impl CopyTransactions {
 
     /// Returns whether a record is a transaction marker or was aborted, so that an application does not need to see it.
     pub(in super::super) fn is_hidden(&self, offset: Offset) -> bool {
-        self.is_marker(offset) || self.fate(offset) == Some(Fate::Aborted)
+        self.is_marker(offset) || self.fate(offset) == Some(TransactionEnd::Aborted)
     }
 
     /// Returns each producer that has an open transaction, together with the transaction's first offset.

@@ -9,7 +9,7 @@ use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckResult, Claim, ViolationKind};
 use super::applications::{ApplicationTransactions, KnownOutcome};
-use super::log::Fate;
+use super::log::TransactionEnd;
 use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::event::{ClientFact, Fact, PollFacts};
 
@@ -26,12 +26,12 @@ impl ReadCommitted {
             self.finding.judge();
             let sent_in = applications.of(ledger.partition, record.digest).and_then(|index| applications.get(index));
             let (kind, wrong) = match fate {
-                Fate::Open => (ViolationKind("open-transaction"), "whose transaction was still open"),
-                Fate::Aborted => (ViolationKind("aborted-transaction"), "whose transaction was aborted"),
-                Fate::Committed if sent_in.is_some_and(|transaction| transaction.outcome == KnownOutcome::Aborted) => {
+                TransactionEnd::Open => (ViolationKind("open-transaction"), "whose transaction was still open"),
+                TransactionEnd::Aborted => (ViolationKind("aborted-transaction"), "whose transaction was aborted"),
+                TransactionEnd::Committed if sent_in.is_some_and(|transaction| transaction.outcome == KnownOutcome::Aborted) => {
                     (ViolationKind("aborted-by-application"), "whose transaction the application had aborted")
                 }
-                Fate::Committed => continue,
+                TransactionEnd::Committed => continue,
             };
             let place = ctx.names.place(ledger.partition, record.offset);
             let detail = format!("{} read {place}, {wrong}", ctx.names.process(ctx.event.process));

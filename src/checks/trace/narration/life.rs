@@ -114,7 +114,7 @@ pub fn life(events: &[Event], record: RecordId, names: &Names) -> Vec<Moment> {
 
 /// Identifies a send. A restarted producer reuses send IDs, so the identity includes the producer's incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Sent {
+struct SendIdentity {
     producer: ProcessId,
     life: Incarnation,
     send: SendId,
@@ -131,14 +131,14 @@ impl Lives {
         }
     }
 
-    fn sent(&self, event: &Event, send: SendId) -> Sent {
-        Sent { producer: event.process, life: self.0.get(&event.process).copied().unwrap_or_default(), send }
+    fn sent(&self, event: &Event, send: SendId) -> SendIdentity {
+        SendIdentity { producer: event.process, life: self.0.get(&event.process).copied().unwrap_or_default(), send }
     }
 }
 
 /// Returns the `send` call that produced a record. An acknowledged send is matched by its offset. For an unacknowledged record, the
 /// function returns the last send that had the same content and preceded the append.
-fn send_of(events: &[Event], record: RecordId) -> Option<Sent> {
+fn send_of(events: &[Event], record: RecordId) -> Option<SendIdentity> {
     let mut last = None;
     let mut is_appended = false;
     let mut lives = Lives::default();
@@ -186,7 +186,7 @@ struct Life<'a> {
 }
 
 impl Life<'_> {
-    fn observe(&mut self, event: &Event, send: Option<Sent>) {
+    fn observe(&mut self, event: &Event, send: Option<SendIdentity>) {
         self.lives.observe(event);
         match &event.fact {
             Fact::Client(fact) => self.observe_client(event, fact, send),
@@ -221,7 +221,7 @@ impl Life<'_> {
         }
     }
 
-    fn observe_client(&mut self, event: &Event, fact: &ClientFact, of: Option<Sent>) {
+    fn observe_client(&mut self, event: &Event, fact: &ClientFact, of: Option<SendIdentity>) {
         let RecordId { partition, offset, digest, .. } = self.record;
         let is_send = |send: SendId| of == Some(self.lives.sent(event, send));
         let name = self.names.partition(partition);
@@ -237,7 +237,7 @@ impl Life<'_> {
             }
             ClientFact::SendRetried { partition: of_batch, first, records, code } if *of_batch == partition => {
                 // A retry resends a whole batch, and the retry event identifies the batch by the send ID of its first record.
-                let Some(Sent { send, .. }) = of.filter(|of| *of == self.lives.sent(event, of.send)) else { return };
+                let Some(SendIdentity { send, .. }) = of.filter(|of| *of == self.lives.sent(event, of.send)) else { return };
                 if !(first.0..first.0.saturating_add(*records)).contains(&send.0) {
                     return;
                 }

@@ -28,7 +28,7 @@ pub enum Events {
     All,
 }
 
-pub struct Report<'a> {
+pub struct RunReport<'a> {
     pub scenario: &'a Scenario,
     pub outcome: &'a Outcome,
     /// The command that repeats the run.
@@ -36,7 +36,7 @@ pub struct Report<'a> {
     pub printer: Printer,
 }
 
-impl Report<'_> {
+impl RunReport<'_> {
     /// Prints the problems that the rest of the report or the exit status would not make obvious.
     pub fn print_problems(&self) -> Result<(), Problem> {
         verdict::leading_problems(&self.outcome.verdict).try_for_each(|problem| self.printer.row(Color::Bad, "Problem: ", &problem))

@@ -28,7 +28,7 @@ impl Repeat {
 }
 
 /// The text report of a search.
-pub struct Report<'a> {
+pub struct SearchReport<'a> {
     pub name: &'a str,
     pub repeat: &'a Repeat,
     pub batch: &'a Batch,
@@ -38,7 +38,7 @@ pub struct Report<'a> {
     pub has_marks: bool,
 }
 
-impl Report<'_> {
+impl SearchReport<'_> {
     pub fn print(&self) -> Result<(), Problem> {
         let Self { batch, repeat, .. } = *self;
         let speed = self.rates.map(|(events, turns)| format!(" · {events} events/s, {turns} turns/s")).unwrap_or_default();

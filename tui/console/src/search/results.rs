@@ -155,7 +155,7 @@ impl StoredKind {
 
 /// A parsed line of a results file. Empty lists are omitted from the file.
 #[derive(Deserialize)]
-struct Line {
+struct ResultsLine {
     seeds: Vec<u64>,
     #[serde(default)]
     failures: Vec<(u64, String, String, Option<u64>)>,
@@ -184,7 +184,7 @@ struct Line {
 
 /// Parses a line written by [`line_of`].
 pub fn read_line(text: &str) -> Result<Batch, String> {
-    let line: Line = serde_json::from_str(text).map_err(|error| error.to_string())?;
+    let line: ResultsLine = serde_json::from_str(text).map_err(|error| error.to_string())?;
     let mut batch = Batch { done: line.seeds.iter().copied().collect(), ..Batch::default() };
     batch.seeds = batch.done.len() as u64;
     let mut kinds = line.failure_kinds.into_iter();

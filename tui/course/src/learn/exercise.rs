@@ -13,17 +13,17 @@ use super::shop::{self, ShopPiece};
 use super::tally::Tally;
 
 /// An exercise's ID, its TOML text, and the harness source for a Rust exercise.
-type File = (&'static str, &'static str, &'static str);
+type EmbeddedExercise = (&'static str, &'static str, &'static str);
 
 /// The exercise files, in course order.
-const FILES: &[File] = include!(concat!(env!("OUT_DIR"), "/exercises.rs"));
+const FILES: &[EmbeddedExercise] = include!(concat!(env!("OUT_DIR"), "/exercises.rs"));
 
 /// Earlier versions of exercises, which are kept because students still have answers to them. Each file is named `ID.COURSE`, where
 /// `COURSE` is the last course version that used the file (see [`Receipt::course`](super::receipt::Receipt::course)).
-const EARLIER: &[File] = include!(concat!(env!("OUT_DIR"), "/earlier.rs"));
+const EARLIER: &[EmbeddedExercise] = include!(concat!(env!("OUT_DIR"), "/earlier.rs"));
 
 /// The exercises in which the student builds an online shop (see [`shop`]).
-const SHOP: &[File] = include!(concat!(env!("OUT_DIR"), "/shop.rs"));
+const SHOP: &[EmbeddedExercise] = include!(concat!(env!("OUT_DIR"), "/shop.rs"));
 
 /// Replaces the `@name@` placeholders in an exercise with the numbers that the student's `salt` selects. Returns an error if the
 /// list of numbers is not valid TOML.
@@ -232,7 +232,7 @@ impl Exercise {
     /// Like [`Self::all`], but uses the numbers that `salt` selects.
     #[must_use]
     pub fn all_for(salt: Option<&str>) -> Vec<Self> {
-        let built_in = |file: &File| Self::built_in(file, salt);
+        let built_in = |file: &EmbeddedExercise| Self::built_in(file, salt);
         let (rust, plain): (Vec<_>, Vec<_>) = FILES.iter().map(built_in).partition(|exercise| exercise.rust.is_some());
         plain.into_iter().chain(shop::pieces(SHOP.iter().map(built_in))).chain(rust).collect()
     }
@@ -241,7 +241,7 @@ impl Exercise {
     /// earlier version of the course is graded against that version's goals.
     #[must_use]
     pub fn earlier(&self) -> Vec<(u32, Self)> {
-        let asked = |(name, text, harness): &File| {
+        let asked = |(name, text, harness): &EmbeddedExercise| {
             let course = name.strip_prefix(self.id)?.strip_prefix('.')?;
             let course = course
                 .parse()
@@ -254,7 +254,7 @@ impl Exercise {
         EARLIER.iter().filter_map(asked).collect()
     }
 
-    fn built_in((id, text, harness): &File, salt: Option<&str>) -> Self {
+    fn built_in((id, text, harness): &EmbeddedExercise, salt: Option<&str>) -> Self {
         match with_numbers(text, salt).and_then(|text| Self::read(id, &text)) {
             Ok(exercise) => Self { salt: salt.map(str::to_owned), ..exercise }.with_harness(harness),
             Err(error) => panic!("exercises/{id}.toml: {error}"),

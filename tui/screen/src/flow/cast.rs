@@ -46,7 +46,7 @@ impl Lane {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Producer {
+pub(super) struct FlowProducer {
     pub process: ProcessId,
     pub name: String,
     pub acks: Acks,
@@ -66,7 +66,7 @@ pub(super) enum ReaderId {
 
 /// A consumer group, or a consumer that belongs to no group.
 #[derive(Clone, Debug)]
-pub(super) struct Reader {
+pub(super) struct Subscriber {
     pub id: ReaderId,
     pub name: String,
     /// The simulated consumers, in the order of the scenario file. A group of external consumers has none.
@@ -79,7 +79,7 @@ pub(super) struct Reader {
     pub processes: bool,
 }
 
-impl Reader {
+impl Subscriber {
     pub fn group(&self) -> Option<&GroupId> {
         if let ReaderId::Group(group) = &self.id { Some(group) } else { None }
     }
@@ -89,8 +89,8 @@ impl Reader {
 pub(super) struct Cast {
     /// The partitions, sorted by topic ID and index.
     pub lanes: Vec<Lane>,
-    pub producers: Vec<Producer>,
-    pub readers: Vec<Reader>,
+    pub producers: Vec<FlowProducer>,
+    pub readers: Vec<Subscriber>,
     /// Whether the partitions belong to more than one topic, not counting internal topics.
     pub has_several_topics: bool,
     by_id: BTreeMap<ReaderId, usize>,
@@ -188,7 +188,7 @@ impl Cast {
                 let Some(index) = self.lane_index(*partition) else { return };
                 if !self.producers.iter().any(|producer| producer.process == process) {
                     let name = one_line(names.process(process)).into_owned();
-                    self.producers.push(Producer { process, name, acks: *acks, lanes: BTreeSet::new() });
+                    self.producers.push(FlowProducer { process, name, acks: *acks, lanes: BTreeSet::new() });
                 }
                 self.producers.iter_mut().filter(|it| it.process == process).for_each(|it| _ = it.lanes.insert(index));
                 let Some(lane) = self.lanes.get_mut(index) else { return };
@@ -246,7 +246,14 @@ impl Cast {
     fn add(&mut self, id: ReaderId, name: &str) -> usize {
         *self.by_id.entry(id.clone()).or_insert_with(|| {
             let name = one_line(name).into_owned();
-            self.readers.push(Reader { id, name, members: Vec::new(), lanes: BTreeSet::new(), member_width: 0, processes: false });
+            self.readers.push(Subscriber {
+                id,
+                name,
+                members: Vec::new(),
+                lanes: BTreeSet::new(),
+                member_width: 0,
+                processes: false,
+            });
             self.readers.len() - 1
         })
     }

@@ -42,7 +42,7 @@ pub struct FlowOptions {
 
 /// A stop of the guide that occurs in the run.
 #[derive(Clone, Debug)]
-pub(super) struct Stop {
+pub(super) struct GuidePosition {
     pub step: Step,
     /// The index in [`Scenario::guide`].
     pub index: usize,
@@ -51,22 +51,23 @@ pub(super) struct Stop {
 
 /// What a lesson prescribes for the view.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Script {
+pub(super) struct LessonScript {
     pub lesson: LessonSpec,
     /// The stops at which the view shows the guide's text, in step order.
-    pub stops: Vec<Stop>,
+    pub stops: Vec<GuidePosition>,
     /// All stops. The text of a guide describes the unchanged scenario, but its layers also suit a run with other settings.
-    selections: Vec<Stop>,
+    selections: Vec<GuidePosition>,
     pub texts: Vec<String>,
 }
 
-impl Script {
+impl LessonScript {
     pub fn of(scenario: &Scenario, events: &[Event], with_guide: bool) -> Self {
         let lesson = scenario.lesson();
         let steps = tribunal::guide::stop_steps(scenario, events).into_iter().enumerate();
-        let stop =
-            |(index, step): (usize, Option<Step>)| Some(Stop { step: step?, index, flow: lesson.stops.get(index).cloned()? });
-        let mut selections: Vec<Stop> = steps.filter_map(stop).collect();
+        let stop = |(index, step): (usize, Option<Step>)| {
+            Some(GuidePosition { step: step?, index, flow: lesson.stops.get(index).cloned()? })
+        };
+        let mut selections: Vec<GuidePosition> = steps.filter_map(stop).collect();
         selections.sort_by_key(|stop| stop.step);
         let stops = if with_guide { selections.clone() } else { Vec::new() };
         Self { lesson, stops, selections, texts: scenario.guide.iter().map(|stop| stop.text.clone()).collect() }

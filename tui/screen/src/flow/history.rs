@@ -29,15 +29,15 @@ pub(super) const SLOW: Duration = Duration::from_millis(250);
 
 /// A value that changes during the run.
 #[derive(Clone, Debug)]
-pub(super) struct Timeline<T>(Vec<(Step, T)>);
+pub(super) struct Changing<T>(Vec<(Step, T)>);
 
-impl<T> Default for Timeline<T> {
+impl<T> Default for Changing<T> {
     fn default() -> Self {
         Self(Vec::new())
     }
 }
 
-impl<T> Timeline<T> {
+impl<T> Changing<T> {
     fn set(&mut self, step: Step, value: T) {
         self.0.push((step, value));
     }
@@ -57,7 +57,7 @@ impl<T> Timeline<T> {
 }
 
 /// A running total.
-impl Timeline<u64> {
+impl Changing<u64> {
     fn add(&mut self, step: Step, count: u64) {
         self.set(step, self.last().copied().unwrap_or(0) + count);
     }
@@ -69,7 +69,7 @@ impl Timeline<u64> {
 
 /// A record that an application has sent.
 #[derive(Clone, Debug)]
-pub(super) struct Sent {
+pub(super) struct RecordSends {
     pub record: Arc<SentRecord>,
     producer: ProcessId,
     /// The step of the latest send, and the number of times that an application sent the same key and value.
@@ -120,9 +120,9 @@ pub(super) struct Sending {
 /// The progress of one reader in one partition.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Track {
-    pub position: Timeline<Offset>,
+    pub position: Changing<Offset>,
     /// The latest offset to which the position was set explicitly. An unconsumed record below it has been skipped.
-    pub floor: Timeline<Offset>,
+    pub floor: Changing<Offset>,
     /// Whether the reader commits an offset for the partition at any time in the run.
     pub commits: bool,
     /// The steps at which each offset was consumed. The digest is unknown for external consumers.
@@ -141,20 +141,20 @@ impl Track {
 /// The totals of one reader over all of its partitions.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Consumption {
-    pub consumed: Timeline<u64>,
-    pub repeated: Timeline<u64>,
-    pub skipped: Timeline<u64>,
-    pub revoked: Timeline<u64>,
-    pub lag: Timeline<u64>,
+    pub consumed: Changing<u64>,
+    pub repeated: Changing<u64>,
+    pub skipped: Changing<u64>,
+    pub revoked: Changing<u64>,
+    pub lag: Changing<u64>,
     /// The latest record of each key, as the consumer has seen it.
-    pub table: BTreeMap<Bytes, Timeline<Digest>>,
+    pub table: BTreeMap<Bytes, Changing<Digest>>,
     /// The record of each key that was sent last, among those that were consumed.
     newest: BTreeMap<Bytes, (Step, Digest)>,
 }
 
 /// The links or the disk that a fault has affected.
 #[derive(Clone, Debug, Default)]
-pub(super) struct FaultEffect {
+pub(super) struct FaultScope {
     /// The one-way links that the fault has cut, on which it has dropped messages, and on which it has delayed messages.
     pub cut: BTreeSet<(ProcessId, ProcessId)>,
     pub lossy: BTreeSet<(ProcessId, ProcessId)>,
@@ -166,7 +166,7 @@ pub(super) struct FaultEffect {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
-    pub sent: BTreeMap<Digest, Sent>,
+    pub sent: BTreeMap<Digest, RecordSends>,
     pub keys: BTreeMap<Bytes, Key>,
     pub remarks: BTreeMap<Step, Remark>,
     /// The producer of each appended batch.
@@ -177,18 +177,18 @@ pub(super) struct History {
     pub outcomes: BTreeMap<Step, (Digest, Duration)>,
     pub duplicates: BTreeMap<(TopicPartition, Offset, Digest), Step>,
     /// The acknowledged records that each partition has lost, each with the step at which a leader first lacked it.
-    pub losses: BTreeMap<TopicPartition, Timeline<(Offset, Digest)>>,
-    pub sending: BTreeMap<ProcessId, Timeline<Sending>>,
+    pub losses: BTreeMap<TopicPartition, Changing<(Offset, Digest)>>,
+    pub sending: BTreeMap<ProcessId, Changing<Sending>>,
     /// A word or two about a client's current problem, or an empty string.
-    pub problems: BTreeMap<ProcessId, Timeline<&'static str>>,
+    pub problems: BTreeMap<ProcessId, Changing<&'static str>>,
     /// The progress of each reader in each partition, by their indexes.
     pub tracks: BTreeMap<(usize, usize), Track>,
     pub consumption: Vec<Consumption>,
     /// The number of records appended to each topic, by topic name.
-    pub written: BTreeMap<String, Timeline<u64>>,
-    pub configs: BTreeMap<(String, String), Timeline<Option<String>>>,
+    pub written: BTreeMap<String, Changing<u64>>,
+    pub configs: BTreeMap<(String, String), Changing<Option<String>>>,
     /// The faults that have affected a link or a disk.
-    pub faults: BTreeMap<FaultIndex, FaultEffect>,
+    pub faults: BTreeMap<FaultIndex, FaultScope>,
     /// The former ISR at each step at which the controller changed an ISR but kept the leader.
     pub isr_changes: BTreeMap<Step, BrokerSet>,
     /// The former log end offset at each step at which a restarted broker recovered a shorter log.
@@ -196,7 +196,7 @@ pub(super) struct History {
     /// The commits that changed a committed offset. Auto-commit also repeats unchanged offsets.
     pub new_commits: BTreeSet<Step>,
     /// The time that each broker took to respond to its followers' fetch requests.
-    pub fetch_times: BTreeMap<ProcessId, Timeline<Duration>>,
+    pub fetch_times: BTreeMap<ProcessId, Changing<Duration>>,
     pub has_wrong_clocks: bool,
     pub has_slow_disks: bool,
     pub has_controller_faults: bool,
@@ -205,7 +205,7 @@ pub(super) struct History {
 }
 
 /// The state that is needed only while the history is built.
-struct Builder<'a> {
+struct HistoryBuilder<'a> {
     history: History,
     events: &'a [Event],
     cast: &'a Cast,
@@ -234,7 +234,7 @@ impl History {
         let traffic = events.iter().find(is_send).zip(events.iter().rfind(is_traffic)).map(|(first, last)| (first.at, last.at));
         let history = Self { traffic, consumption: vec![Consumption::default(); cast.readers.len()], ..Self::default() };
         let (pending, newest, lost, latest_faults) = Default::default();
-        let mut builder = Builder { history, events, cast, view: View::new(), pending, newest, lost, latest_faults };
+        let mut builder = HistoryBuilder { history, events, cast, view: View::new(), pending, newest, lost, latest_faults };
         let samples =
             traffic.into_iter().flat_map(|(from, to)| (0..SAMPLES).map(move |nth| from.0 + to.since(from).0 / SAMPLES * nth));
         let mut samples = samples.map(Instant).peekable();
@@ -265,7 +265,7 @@ impl History {
     }
 }
 
-impl Builder<'_> {
+impl HistoryBuilder<'_> {
     /// Notes what an event changes. The view does not include the event yet.
     fn compare(&mut self, event: &Event) {
         match &event.fact {
@@ -345,7 +345,7 @@ impl Builder<'_> {
                         let color = u8::try_from(history.keys.len() % usize::from(COLORS)).unwrap_or(0);
                         history.keys.entry(key.clone()).or_insert(Key { color, values: 0, partition: None }).values += 1;
                     }
-                    Sent {
+                    RecordSends {
                         record: Arc::clone(record),
                         producer: event.process,
                         step,

@@ -7,7 +7,7 @@ use tribunal::ids::Step;
 use tribunal::trace::View;
 use tribunal::trace::view::PartitionView;
 
-use super::cast::{Cast, Reader};
+use super::cast::{Cast, Subscriber};
 use super::history::{History, Track};
 
 impl History {
@@ -35,7 +35,7 @@ impl History {
     }
 }
 
-fn lag(reader: &Reader, partition: &PartitionView, track: Option<&Track>, step: Step) -> u64 {
+fn lag(reader: &Subscriber, partition: &PartitionView, track: Option<&Track>, step: Step) -> u64 {
     let committed = reader.group().and_then(|group| partition.committed_by(group));
     let position = || track.and_then(|track| if track.commits { track.floor.at(step) } else { track.position.at(step) }).copied();
     partition.committed_end().0.saturating_sub(committed.or_else(position).unwrap_or_else(|| partition.start()).0)

@@ -20,7 +20,7 @@
 use tribunal::scenario::Layer;
 
 use super::Flow;
-use super::cast::{Lane, Reader, columns};
+use super::cast::{Lane, Subscriber, columns};
 use super::focus::{FlowOptions, Focus};
 use super::scale::{Cells, Detail};
 use super::words::width;
@@ -111,7 +111,7 @@ pub(super) struct Layout {
 }
 
 /// The choices that are fixed before the rows are assigned.
-struct Plan<'a> {
+struct LayoutChoices<'a> {
     flow: &'a Flow,
     focus: &'a Focus,
     options: &'a FlowOptions,
@@ -125,7 +125,7 @@ struct Plan<'a> {
 
 /// One attempt to fit the diagram.
 #[derive(Clone, Copy, Debug)]
-struct Attempt {
+struct FitAttempt {
     density: Density,
     /// The number of rows for a group's panel. If this is 0, no panel is shown.
     panel_rows: i32,
@@ -146,7 +146,7 @@ impl Layout {
             readers.swap(0, position);
         }
         let lanes: Vec<&Lane> = focus.lanes.iter().filter_map(|lane| cast.lanes.get(*lane)).collect();
-        let plan = Plan { flow, focus, options, detail: Detail::of(flow, focus, &lanes), lanes, producers, readers, top };
+        let plan = LayoutChoices { flow, focus, options, detail: Detail::of(flow, focus, &lanes), lanes, producers, readers, top };
         // A table puts the owners of all partitions side by side, which is what a rebalance or a backlog needs.
         let is_overview = focus.has(Layer::Group) || focus.has(Layer::Backlog);
         let prefers_table = plan.lanes.len() > 1 && is_overview && (!flow.is_light || plan.readers.len() > 1);
@@ -158,7 +158,7 @@ impl Layout {
                     Density::Plain | Density::Tight => &[(2, true), (1, true)],
                     Density::Table => &[(2, true), (1, true), (1, false), (0, false)],
                 };
-                choices.iter().map(move |(panel_rows, expands_all)| Attempt {
+                choices.iter().map(move |(panel_rows, expands_all)| FitAttempt {
                     density,
                     panel_rows: *panel_rows,
                     expands_all: *expands_all,
@@ -171,14 +171,14 @@ impl Layout {
     }
 }
 
-impl Plan<'_> {
-    fn reader(&self, index: usize) -> Option<&Reader> {
+impl LayoutChoices<'_> {
+    fn reader(&self, index: usize) -> Option<&Subscriber> {
         self.flow.cast.readers.get(index)
     }
 
     /// Returns a table with as many partitions as fit, including the main partition.
     fn page(&self) -> Layout {
-        let attempt = Attempt { density: Density::Table, panel_rows: i32::from(self.options.rows >= 20), expands_all: false };
+        let attempt = FitAttempt { density: Density::Table, panel_rows: i32::from(self.options.rows >= 20), expands_all: false };
         let (lanes, main) = (&self.focus.lanes, self.focus.lanes.binary_search(&self.focus.main).unwrap_or(0));
         let mut count = usize::try_from(self.options.rows).unwrap_or(1).min(lanes.len()).max(1);
         let empty = self.columns(true);
@@ -272,7 +272,7 @@ impl Plan<'_> {
     }
 
     /// Returns the number of columns for a reader's label, such as `c1 in packers  lag 10`.
-    fn reader_width(&self, reader: &Reader, is_table: bool) -> i32 {
+    fn reader_width(&self, reader: &Subscriber, is_table: bool) -> i32 {
         let (name, member) = (width(&reader.name).min(NAME_MAX), reader.member_width.min(NAME_MAX));
         let digits = columns(self.lanes.iter().map(|lane| lane.end).max().unwrap_or(0).to_string().len());
         let is_isolated = self.focus.has(Layer::Transactions) && reader.group().is_none() && !is_table;
@@ -286,8 +286,8 @@ impl Plan<'_> {
     }
 
     /// Assigns the rows for the partitions in `lanes`. If `is_page` is set, producers that do not fit are omitted.
-    fn arrange(&self, mut layout: Layout, attempt: Attempt, lanes: &[usize], is_page: bool) -> Layout {
-        let Attempt { density, .. } = attempt;
+    fn arrange(&self, mut layout: Layout, attempt: FitAttempt, lanes: &[usize], is_page: bool) -> Layout {
+        let FitAttempt { density, .. } = attempt;
         let gap = i32::from(matches!(density, Density::Spacious | Density::SpaciousTable));
         let mut y = self.top + gap;
         let shown = self.producers.iter().copied().take(if is_page && layout.producer_width == 0 { 2 } else { PRODUCERS_MAX });
@@ -328,7 +328,7 @@ impl Plan<'_> {
         layout
     }
 
-    fn block(&self, layout: &Layout, attempt: Attempt, (index, lane): (usize, &Lane), is_new_topic: bool, y: &mut i32) -> Block {
+    fn block(&self, layout: &Layout, attempt: FitAttempt, (index, lane): (usize, &Lane), is_new_topic: bool, y: &mut i32) -> Block {
         let mut row = |is_needed: bool| {
             *y += i32::from(is_needed);
             is_needed.then_some(*y - 1)

@@ -34,7 +34,7 @@ use tribunal::scenario::{Region, Scenario};
 use tribunal::trace::View;
 
 use cast::Cast;
-use focus::Script;
+use focus::LessonScript;
 pub use focus::{CellSize, FlowOptions};
 pub use frame::{ArrowState, CardKind, Fill, FlowFrame, GridPoint, Item, Marker, Move, RecordState, Shape, Target, Tone, along};
 use history::History;
@@ -64,7 +64,7 @@ pub struct Flow {
     names: Names,
     cast: Cast,
     history: History,
-    script: Script,
+    script: LessonScript,
     steps: Vec<FlowStep>,
     /// Whether the run has so few records that each of them is shown and named.
     is_light: bool,
@@ -81,11 +81,11 @@ impl Flow {
         let FlowInput { events, names, scenario, is_as_written, .. } = input;
         let cast = Cast::of(events, names);
         let history = History::of(events, &cast);
-        let script = scenario.map(|scenario| Script::of(scenario, events, is_as_written)).unwrap_or_default();
+        let script = scenario.map(|scenario| LessonScript::of(scenario, events, is_as_written)).unwrap_or_default();
         let is_lesson = !script.texts.is_empty() || !script.lesson.title.is_empty();
         let violations: Vec<Step> = input.violations.iter().map(|(step, _)| *step).collect();
         let budget = (is_lesson || input.is_brief).then_some(STEPS_MAX);
-        let source = steps::Source { events, cast: &cast, history: &history, script: &script, violations: &violations, budget };
+        let source = steps::StepInputs { events, cast: &cast, history: &history, script: &script, violations: &violations, budget };
         Self {
             names: names.clone(),
             steps: source.steps(),

@@ -102,7 +102,7 @@ impl Cells {
 
 /// The columns of one record, or of a run of removed records that starts at `offset`.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Slot {
+pub(super) struct RecordColumns {
     pub offset: Offset,
     /// The first column of the cell. The column before it is for a marker.
     pub x: i32,
@@ -115,7 +115,7 @@ pub(super) struct Scale {
     cells: Cells,
     x: i32,
     room: i32,
-    pub slots: Vec<Slot>,
+    pub slots: Vec<RecordColumns>,
     /// The offset after the last slot.
     end: Offset,
 }
@@ -148,7 +148,7 @@ impl Scale {
                     if used > room {
                         break;
                     }
-                    scale.slots.push(Slot { offset, x: 0, width });
+                    scale.slots.push(RecordColumns { offset, x: 0, width });
                 }
             }
             was_removed = is_gone;

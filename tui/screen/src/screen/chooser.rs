@@ -122,13 +122,13 @@ impl Filter {
 }
 
 enum Pressed {
-    Move(Move),
+    Move(ListMove),
     Open,
     Quit,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Move {
+enum ListMove {
     Up,
     Down,
     PageUp,
@@ -148,14 +148,14 @@ fn pressed(key: KeyEvent) -> Option<Pressed> {
     }
     match key.code {
         KeyCode::Char('c') if key.modifiers.contains(KeyModifiers::CONTROL) => Some(Pressed::Quit),
-        KeyCode::Up | KeyCode::Char('k') => Some(Pressed::Move(Move::Up)),
-        KeyCode::Down | KeyCode::Char('j') => Some(Pressed::Move(Move::Down)),
-        KeyCode::PageUp => Some(Pressed::Move(Move::PageUp)),
-        KeyCode::PageDown | KeyCode::Char(' ') => Some(Pressed::Move(Move::PageDown)),
-        KeyCode::Home | KeyCode::Char('g') => Some(Pressed::Move(Move::First)),
-        KeyCode::End | KeyCode::Char('G') => Some(Pressed::Move(Move::Last)),
-        KeyCode::Tab => Some(Pressed::Move(Move::NextGroup)),
-        KeyCode::BackTab => Some(Pressed::Move(Move::PreviousGroup)),
+        KeyCode::Up | KeyCode::Char('k') => Some(Pressed::Move(ListMove::Up)),
+        KeyCode::Down | KeyCode::Char('j') => Some(Pressed::Move(ListMove::Down)),
+        KeyCode::PageUp => Some(Pressed::Move(ListMove::PageUp)),
+        KeyCode::PageDown | KeyCode::Char(' ') => Some(Pressed::Move(ListMove::PageDown)),
+        KeyCode::Home | KeyCode::Char('g') => Some(Pressed::Move(ListMove::First)),
+        KeyCode::End | KeyCode::Char('G') => Some(Pressed::Move(ListMove::Last)),
+        KeyCode::Tab => Some(Pressed::Move(ListMove::NextGroup)),
+        KeyCode::BackTab => Some(Pressed::Move(ListMove::PreviousGroup)),
         KeyCode::Enter | KeyCode::Right | KeyCode::Char('l') => Some(Pressed::Open),
         KeyCode::Esc | KeyCode::Char('q') => Some(Pressed::Quit),
         _ => None,
@@ -163,19 +163,19 @@ fn pressed(key: KeyEvent) -> Option<Pressed> {
 }
 
 /// Returns the index of the selected scenario after a move. `room` is the height of the list in rows.
-fn moved(groups: &[StoryGroup], chosen: usize, by: Move, room: i32) -> usize {
+fn moved(groups: &[StoryGroup], chosen: usize, by: ListMove, room: i32) -> usize {
     let last = stories(groups).count().saturating_sub(1);
     let page = usize::try_from(room).unwrap_or(0).saturating_sub(2).max(1);
     let starts = || groups.iter().scan(0, |next, group| Some(std::mem::replace(next, *next + group.choices.len())));
     let there = match by {
-        Move::Up => chosen.saturating_sub(1),
-        Move::Down => chosen.saturating_add(1),
-        Move::PageUp => chosen.saturating_sub(page),
-        Move::PageDown => chosen.saturating_add(page),
-        Move::First => 0,
-        Move::Last => last,
-        Move::NextGroup => starts().find(|start| *start > chosen).unwrap_or(0),
-        Move::PreviousGroup => starts().filter(|start| *start < chosen).last().or_else(|| starts().last()).unwrap_or(0),
+        ListMove::Up => chosen.saturating_sub(1),
+        ListMove::Down => chosen.saturating_add(1),
+        ListMove::PageUp => chosen.saturating_sub(page),
+        ListMove::PageDown => chosen.saturating_add(page),
+        ListMove::First => 0,
+        ListMove::Last => last,
+        ListMove::NextGroup => starts().find(|start| *start > chosen).unwrap_or(0),
+        ListMove::PreviousGroup => starts().filter(|start| *start < chosen).last().or_else(|| starts().last()).unwrap_or(0),
     };
     there.min(last)
 }
@@ -344,11 +344,14 @@ mod tests {
     #[test]
     fn the_choice_moves_by_stories_pages_and_shelves() {
         let after = |chosen, by| moved(&groups(), chosen, by, 4);
-        assert_eq!((after(0, Move::Up), after(1, Move::Down), after(4, Move::Down)), (0, 2, 4));
-        assert_eq!((after(4, Move::PageUp), after(0, Move::PageDown)), (2, 2));
-        assert_eq!((after(3, Move::First), after(0, Move::Last)), (0, 4));
-        assert_eq!((after(0, Move::NextGroup), after(2, Move::NextGroup)), (2, 0));
-        assert_eq!((after(4, Move::PreviousGroup), after(2, Move::PreviousGroup), after(0, Move::PreviousGroup)), (2, 0, 2));
-        assert_eq!(moved(&[], 0, Move::Last, 4), 0, "no story, nothing to choose");
+        assert_eq!((after(0, ListMove::Up), after(1, ListMove::Down), after(4, ListMove::Down)), (0, 2, 4));
+        assert_eq!((after(4, ListMove::PageUp), after(0, ListMove::PageDown)), (2, 2));
+        assert_eq!((after(3, ListMove::First), after(0, ListMove::Last)), (0, 4));
+        assert_eq!((after(0, ListMove::NextGroup), after(2, ListMove::NextGroup)), (2, 0));
+        assert_eq!(
+            (after(4, ListMove::PreviousGroup), after(2, ListMove::PreviousGroup), after(0, ListMove::PreviousGroup)),
+            (2, 0, 2)
+        );
+        assert_eq!(moved(&[], 0, ListMove::Last, 4), 0, "no story, nothing to choose");
     }
 }

@@ -24,7 +24,7 @@ pub trait Hosted: 'static {
 type Job<S> = Option<Box<dyn FnOnce(&mut S) + Send>>;
 
 /// A wall-clock instant and the corresponding simulated time.
-type Clock = (std::time::Instant, Instant);
+type ClockReading = (std::time::Instant, Instant);
 
 /// The queue through which jobs are sent to a cluster's thread.
 struct JobQueue<S> {
@@ -47,7 +47,7 @@ pub struct LineEnd {
     other: String,
     is_crossed: Arc<AtomicBool>,
     on_fault: Box<dyn Fn(FaultIndex) + Send>,
-    clocks: (Sender<Clock>, Receiver<Clock>),
+    clocks: (Sender<ClockReading>, Receiver<ClockReading>),
 }
 
 impl LineEnd {

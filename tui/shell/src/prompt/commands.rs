@@ -24,7 +24,7 @@ pub(super) struct CommandSpec {
     /// servers.
     words: &'static [&'static str],
     pub(super) options: AllowedOptions,
-    read: Reader,
+    read: OptionsParser,
 }
 
 /// One usage form of a command, with its description.
@@ -55,17 +55,17 @@ impl LineAction {
     }
 }
 
-type Reader = fn(&mut Options) -> Result<LineAction, CommandError>;
+type OptionsParser = fn(&mut Options) -> Result<LineAction, CommandError>;
 
 const fn usage(form: &'static str, effect: &'static str) -> Usage {
     Usage { form, effect }
 }
 
-const fn command(name: &'static str, read: Reader, usages: &'static [Usage]) -> CommandSpec {
+const fn command(name: &'static str, read: OptionsParser, usages: &'static [Usage]) -> CommandSpec {
     CommandSpec { name, usages, words: &[], options: AllowedOptions::NONE, read }
 }
 
-const fn tool(name: &'static str, read: Reader, options: AllowedOptions) -> CommandSpec {
+const fn tool(name: &'static str, read: OptionsParser, options: AllowedOptions) -> CommandSpec {
     command(name, read, &[]).options(options)
 }
 

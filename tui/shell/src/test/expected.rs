@@ -11,14 +11,14 @@ const FILE_MAX: u64 = 1 << 30;
 
 /// The expected number of records in a topic, such as `orders=400`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Count {
+pub(super) struct ExpectedCount {
     pub(super) topic: String,
     pub(super) records: u64,
 }
 
 /// The expectation that each record in one topic produces one record in another topic, such as `orders=parcels`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Each {
+pub(super) struct ExpectedPairs {
     pub(super) from: String,
     pub(super) to: String,
 }
@@ -32,12 +32,12 @@ pub(super) struct LastValues {
 
 /// The expected last values of a topic's keys, loaded from the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Wanted {
+pub(super) struct ExpectedValues {
     pub(super) topic: String,
     pub(super) values: Contents,
 }
 
-impl Count {
+impl ExpectedCount {
     pub(super) fn read(text: &str) -> Result<Self, String> {
         let parts = text.split_once('=').and_then(|(topic, count)| Some((topic, count.parse().ok()?)));
         let (topic, records) = parts.filter(|(topic, _)| !topic.is_empty()).ok_or("expected TOPIC=RECORDS, such as orders=400")?;
@@ -45,7 +45,7 @@ impl Count {
     }
 }
 
-impl Each {
+impl ExpectedPairs {
     pub(super) fn read(text: &str) -> Result<Self, String> {
         let parts = text.split_once('=').filter(|(from, to)| !from.is_empty() && !to.is_empty() && from != to);
         let (from, to) = parts.ok_or("expected TOPIC=TOPIC with two different topics, such as orders=parcels")?;
@@ -67,7 +67,7 @@ impl LastValues {
     }
 
     /// Reads the expected values. Returns an error if the file cannot be read or a line has no value.
-    pub(super) fn open(&self) -> Result<Wanted, Problem> {
+    pub(super) fn open(&self) -> Result<ExpectedValues, Problem> {
         let name = self.file.display();
         let text = if self.is_standard_input() {
             read_text(std::io::stdin(), FILE_MAX)
@@ -92,7 +92,7 @@ impl LastValues {
                 return Err(Problem::new(format!("{name}:{number}: duplicate key `{key}`")));
             }
         }
-        Ok(Wanted { topic: self.topic.clone(), values })
+        Ok(ExpectedValues { topic: self.topic.clone(), values })
     }
 }
 
@@ -102,10 +102,18 @@ mod tests {
 
     #[test]
     fn expectations_name_topics() {
-        assert_eq!(Count::read("orders=400"), Ok(Count { topic: "orders".to_owned(), records: 400 }));
-        assert!(Count::read("orders").is_err() && Count::read("=4").is_err() && Count::read("orders=many").is_err());
+        assert_eq!(ExpectedCount::read("orders=400"), Ok(ExpectedCount { topic: "orders".to_owned(), records: 400 }));
+        assert!(
+            ExpectedCount::read("orders").is_err()
+                && ExpectedCount::read("=4").is_err()
+                && ExpectedCount::read("orders=many").is_err()
+        );
         assert!(LastValues::read("stock=").is_err() && LastValues::read("stock=-").is_ok_and(|wanted| wanted.is_standard_input()));
-        assert!(Each::read("orders=parcels").is_ok() && Each::read("orders=orders").is_err() && Each::read("orders").is_err());
+        assert!(
+            ExpectedPairs::read("orders=parcels").is_ok()
+                && ExpectedPairs::read("orders=orders").is_err()
+                && ExpectedPairs::read("orders").is_err()
+        );
     }
 
     fn contents(pairs: &[(&str, &str)]) -> Contents {

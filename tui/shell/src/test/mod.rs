@@ -35,8 +35,8 @@ use crate::pair::thread::LineEnd;
 use crate::pair::{self, ClusterAddress};
 use crate::served::{print_refusals, without_effect};
 use answers::HarmedAnswers;
-use expected::{Count, Each, LastValues, Wanted};
-use process::{Application, End, Interrupt};
+use expected::{ExpectedCount, ExpectedPairs, ExpectedValues, LastValues};
+use process::{ApplicationExit, ApplicationProcess, Interrupt};
 use two::TwoTests;
 
 /// Run your application against a simulated cluster, inject the faults of a scenario, and check what happened to the application's
@@ -59,12 +59,12 @@ pub struct Test {
     allow: Vec<Allowance>,
     /// Expect a topic to contain this many records at the end, as in orders=400. Without this option, records that were never sent
     /// cannot be detected.
-    #[arg(long, value_name = "TOPIC=RECORDS", value_parser = Count::read)]
-    count: Vec<Count>,
+    #[arg(long, value_name = "TOPIC=RECORDS", value_parser = ExpectedCount::read)]
+    count: Vec<ExpectedCount>,
     /// Expect each record in the first topic to produce one record in the second topic, as in orders=parcels. Records are matched
     /// by key, or by value if they have no key.
-    #[arg(long, value_name = "TOPIC=TOPIC", value_parser = Each::read)]
-    each: Vec<Each>,
+    #[arg(long, value_name = "TOPIC=TOPIC", value_parser = ExpectedPairs::read)]
+    each: Vec<ExpectedPairs>,
     /// Expect the last value of each key in a topic to match a file of KEY=VALUE lines, as in stock=stock.txt. Use `-` to read
     /// standard input. This option suits applications that compute counts or other aggregates.
     #[arg(long, value_name = "TOPIC=FILE", value_parser = LastValues::read)]
@@ -149,14 +149,14 @@ struct UnderTest {
 }
 
 /// The verdict for one cluster.
-struct Told {
+struct ClusterVerdict {
     verdict: Verdict,
     rows: String,
     json: serde_json::Value,
 }
 
 /// The input records of an `--each` whose input topic is in the other cluster.
-type InputElsewhere = (TopicRecords, Each);
+type InputElsewhere = (TopicRecords, ExpectedPairs);
 
 /// Returns a variable's name for a specific cluster. For example, `KAFKA_BOOTSTRAP_SERVERS` becomes `WEST_BOOTSTRAP_SERVERS` for
 /// the cluster `west`.
@@ -170,11 +170,11 @@ impl UnderTest {
     }
 
     /// Keeps the cluster running briefly after the application has exited.
-    fn settle(&mut self, end: &End) {
+    fn settle(&mut self, end: &ApplicationExit) {
         self.live.wait(SETTLING);
         // Child processes that the application left running may still have work to finish.
         for _ in 0..FAREWELL.1 {
-            if *end == End::Interrupted || self.seen.borrow().connected.iter().all(BTreeSet::is_empty) {
+            if *end == ApplicationExit::Interrupted || self.seen.borrow().connected.iter().all(BTreeSet::is_empty) {
                 break;
             }
             self.live.wait(FAREWELL.0);
@@ -225,7 +225,7 @@ impl Test {
     /// Runs the application once. Returns whether the test passed.
     fn run(
         &self,
-        (scenario, wanted): (Option<&Scenario>, &[Wanted]),
+        (scenario, wanted): (Option<&Scenario>, &[ExpectedValues]),
         address: &ClusterAddress,
         round: Round,
         interrupt: &Interrupt,
@@ -296,18 +296,19 @@ impl Test {
         mut variables: Vec<(String, OsString)>,
         caller: Caller,
         interrupt: &Interrupt,
-    ) -> Result<Application, Problem> {
+    ) -> Result<ApplicationProcess, Problem> {
         variables.push(("BOOTSTRAP_SERVERS".to_owned(), bootstrap.into()));
-        Application::start(&self.command, variables, Wait::from_secs(self.timeout), self.json, (caller, interrupt))
+        ApplicationProcess::start(&self.command, variables, Wait::from_secs(self.timeout), self.json, (caller, interrupt))
     }
 
     /// Returns the requirements that the options specify for one cluster.
-    fn requirements(&self, wanted: &[Wanted], across: Vec<InputElsewhere>) -> Requirements {
+    fn requirements(&self, wanted: &[ExpectedValues], across: Vec<InputElsewhere>) -> Requirements {
         let all = self.allow.iter().copied().fold(Requirements::default(), Requirements::allow);
         let all = self.count.iter().fold(all, |all, count| all.count(&count.topic, count.records));
         let all = self.each.iter().fold(all, |all, each| all.each(&each.from, &each.to));
-        let all =
-            across.into_iter().fold(all, |all, (input, Each { from, to })| all.each_of(input, two::topic_of(&to), [&from, &to]));
+        let all = across
+            .into_iter()
+            .fold(all, |all, (input, ExpectedPairs { from, to })| all.each_of(input, two::topic_of(&to), [&from, &to]));
         let all = wanted.iter().fold(all, |all, wanted| all.last_values(&wanted.topic, wanted.values.clone()));
         self.within.into_iter().fold(all, |all, limit| all.within(Duration(u64::try_from(limit.as_micros()).unwrap_or(u64::MAX))))
     }
@@ -317,10 +318,10 @@ impl Test {
     fn judge(
         &self,
         under: &mut UnderTest,
-        (scenario, wanted): (Option<&Scenario>, &[Wanted]),
+        (scenario, wanted): (Option<&Scenario>, &[ExpectedValues]),
         across: Vec<InputElsewhere>,
-        (seed, end, took): (u64, End, Wait),
-    ) -> Told {
+        (seed, end, took): (u64, ApplicationExit, Wait),
+    ) -> ClusterVerdict {
         let (effects, mut answers) = (under.live.fault_effects(), std::mem::take(&mut under.answers));
         for answer in &mut answers {
             answer.count = effects.get(usize::from(answer.fault.0)).map_or(0, |fault| fault.effect.answers());
@@ -330,7 +331,7 @@ impl Test {
         let address = variable_of(cluster, "KAFKA_BOOTSTRAP_SERVERS");
         let mut verdict = seen.verdict(&under.live, (scenario, &self.answer), &address, &self.requirements(wanted, across));
         if !end.is_success() {
-            let summary = if end == End::Interrupted { "the test was interrupted" } else { "the application failed" };
+            let summary = if end == ApplicationExit::Interrupted { "the test was interrupted" } else { "the application failed" };
             verdict.fail_first(FailureReason::new("command", FailureKind::ApplicationFailed, summary));
         }
         verdict.warnings.extend(under.caller.take_notes());
@@ -344,8 +345,9 @@ impl Test {
         let keys = scenario.into_iter().flat_map(without_effect);
         verdict.warnings.extend(keys.map(|key| format!("this Kafka setting has no effect in the simulator: {key}")));
         let (findings, account) = (seen.applications.findings(under.live.names()), seen.applications.summary());
-        let report = report::Report { verdict: &verdict, findings, account, answers, refusals: seen.refusals.counted(), end, took };
-        Told { rows: report.rows(), json: report.json(seed), verdict }
+        let report =
+            report::TestReport { verdict: &verdict, findings, account, answers, refusals: seen.refusals.counted(), end, took };
+        ClusterVerdict { rows: report.rows(), json: report.json(seed), verdict }
     }
 
     /// Writes the `--record` and `--session` files if this repetition of the test is the one that should be saved.
@@ -385,7 +387,7 @@ fn part_of(longest: Duration, seed: u64) -> Duration {
     Duration(longest.0 * (seed.wrapping_sub(1).wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 54) / 1_024)
 }
 
-impl End {
+impl ApplicationExit {
     fn is_success(&self) -> bool {
         matches!(self, Self::Exited(Some(0)))
     }

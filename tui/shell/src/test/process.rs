@@ -17,7 +17,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(5);
 
 /// The way in which the application exited.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum ApplicationExit {
     /// The application exited with this status. The status is `None` if a signal killed the application.
     Exited(Option<i32>),
     /// The application exceeded the timeout and was killed.
@@ -42,14 +42,14 @@ pub(super) fn catch_signals() -> Result<Interrupt, Problem> {
     Ok(flag)
 }
 
-pub(super) struct Application {
+pub(super) struct ApplicationProcess {
     id: u32,
-    ended: Arc<Mutex<Option<(End, Duration)>>>,
+    ended: Arc<Mutex<Option<(ApplicationExit, Duration)>>>,
     /// Reclaims the terminal after the application has exited.
     _foreground: Option<Foreground>,
 }
 
-impl Application {
+impl ApplicationProcess {
     /// Starts the application. If `is_quiet` is set, the application's output is redirected to standard error, so that standard
     /// output contains only the verdict.
     ///
@@ -88,27 +88,27 @@ impl Application {
     }
 
     /// Returns how the application exited and how long it ran, or `None` if it is still running.
-    pub(super) fn end(&mut self) -> Option<(End, Duration)> {
+    pub(super) fn end(&mut self) -> Option<(ApplicationExit, Duration)> {
         self.ended.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
-impl Drop for Application {
+impl Drop for ApplicationProcess {
     /// Kills any remaining processes, even if the test itself exits early.
     fn drop(&mut self) {
         end_group(self.id);
     }
 }
 
-fn wait(mut child: Child, limit: Duration, interrupt: &AtomicBool) -> (End, Duration) {
+fn wait(mut child: Child, limit: Duration, interrupt: &AtomicBool) -> (ApplicationExit, Duration) {
     let began = Instant::now();
     let end = loop {
         match child.try_wait() {
-            Ok(Some(status)) if is_interrupted(status) => return (End::Interrupted, began.elapsed()),
-            Ok(Some(status)) => return (End::Exited(ExitStatus::code(&status)), began.elapsed()),
-            _ if interrupt.load(Ordering::Relaxed) => break End::Interrupted,
+            Ok(Some(status)) if is_interrupted(status) => return (ApplicationExit::Interrupted, began.elapsed()),
+            Ok(Some(status)) => return (ApplicationExit::Exited(ExitStatus::code(&status)), began.elapsed()),
+            _ if interrupt.load(Ordering::Relaxed) => break ApplicationExit::Interrupted,
             Ok(None) if began.elapsed() < limit => std::thread::sleep(LOOK_EVERY),
-            Ok(None) | Err(_) => break End::TimedOut,
+            Ok(None) | Err(_) => break ApplicationExit::TimedOut,
         }
     };
     end_group(child.id());

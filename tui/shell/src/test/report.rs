@@ -13,12 +13,12 @@ use tribunal_console::{json, verdict};
 use tribunal_serve::application::Findings;
 
 use super::answers::HarmedAnswers;
-use super::process::End;
+use super::process::ApplicationExit;
 
 /// The maximum number of partitions or groups listed for each kind of finding.
 const NAMED: usize = 8;
 
-pub(super) struct Report<'a> {
+pub(super) struct TestReport<'a> {
     pub(super) verdict: &'a Verdict,
     pub(super) findings: Findings,
     pub(super) account: Account,
@@ -26,11 +26,11 @@ pub(super) struct Report<'a> {
     pub(super) answers: Vec<HarmedAnswers>,
     /// Each message about a rejected client, with the number of times that it occurred.
     pub(super) refusals: BTreeMap<String, u64>,
-    pub(super) end: End,
+    pub(super) end: ApplicationExit,
     pub(super) took: Duration,
 }
 
-impl Report<'_> {
+impl TestReport<'_> {
     /// Returns the problems of one kind, whether or not the test allows them.
     fn problems(&self, kind: Allowance) -> impl Iterator<Item = &FailureReason> {
         self.verdict.failures.iter().chain(&self.verdict.allowed).filter(move |problem| problem.allowance() == Some(kind))
@@ -46,10 +46,10 @@ impl Report<'_> {
             let _ = writeln!(text, "  {name:<10} {}", in_line(what));
         };
         let end = match &self.end {
-            End::Exited(Some(status)) => format!("exited with status {status}"),
-            End::Exited(None) => "was killed by a signal".to_owned(),
-            End::TimedOut => "exceeded --timeout and was killed".to_owned(),
-            End::Interrupted => "was interrupted".to_owned(),
+            ApplicationExit::Exited(Some(status)) => format!("exited with status {status}"),
+            ApplicationExit::Exited(None) => "was killed by a signal".to_owned(),
+            ApplicationExit::TimedOut => "exceeded --timeout and was killed".to_owned(),
+            ApplicationExit::Interrupted => "was interrupted".to_owned(),
         };
         row("command", &format!("{end} after {:.1} s", self.took.as_secs_f64()));
         if *stored > 0 {
@@ -105,7 +105,7 @@ impl Report<'_> {
     /// Returns the report as JSON. Other programs depend on the JSON keys.
     pub(super) fn json(&self, seed: u64) -> Value {
         let findings = &self.findings;
-        let status = if let End::Exited(status) = self.end { status } else { None };
+        let status = if let ApplicationExit::Exited(status) = self.end { status } else { None };
         let unread = findings
             .unread
             .iter()
@@ -123,7 +123,7 @@ impl Report<'_> {
             "seed": seed,
             "reasons": reasons.map(|failure| &failure.summary).collect::<Vec<_>>(),
             "status": status,
-            "timed_out": self.end == End::TimedOut,
+            "timed_out": self.end == ApplicationExit::TimedOut,
             "took_us": u64::try_from(self.took.as_micros()).unwrap_or(u64::MAX),
             "clients": findings.clients,
             "acknowledged": findings.written,

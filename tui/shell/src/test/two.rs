@@ -10,9 +10,9 @@ use tribunal_console::problem::Problem;
 use tribunal_console::{output, verdict};
 use tribunal_serve::Caller;
 
-use super::expected::{Each, LastValues, Wanted};
-use super::process::{End, Interrupt};
-use super::{InputElsewhere, Round, Test, Told, UnderTest};
+use super::expected::{ExpectedPairs, ExpectedValues, LastValues};
+use super::process::{ApplicationExit, Interrupt};
+use super::{ClusterVerdict, InputElsewhere, Round, Test, UnderTest};
 use crate::pair::thread::{ClusterThread, Hosted, LineEnd, rest, start_both};
 use crate::pair::{self, ClusterAddress, file_of};
 use crate::served::print_refusals;
@@ -27,17 +27,17 @@ impl Hosted for UnderTest {
 pub(super) struct TwoTests {
     whole: Test,
     pair: [Scenario; 2],
-    parts: [Arc<Part>; 2],
+    parts: [Arc<ClusterTest>; 2],
     /// The `--each` expectations that span both clusters, each with the index of its source cluster.
-    across: Vec<(usize, Each)>,
+    across: Vec<(usize, ExpectedPairs)>,
 }
 
 /// The options and scenario for one of the two clusters in a test.
-struct Part {
+struct ClusterTest {
     test: Test,
     scenario: Scenario,
     address: ClusterAddress,
-    wanted: Vec<Wanted>,
+    wanted: Vec<ExpectedValues>,
 }
 
 impl TwoTests {
@@ -52,9 +52,9 @@ impl TwoTests {
         });
         let across = share_options(whole, &pair, &mut tests)?;
         whole.check_paths(&tests)?;
-        let part = |test: Test, scenario: &Scenario, address| -> Result<Arc<Part>, Problem> {
+        let part = |test: Test, scenario: &Scenario, address| -> Result<Arc<ClusterTest>, Problem> {
             let wanted = test.expect.iter().map(LastValues::open).collect::<Result<_, _>>()?;
-            Ok(Arc::new(Part { test, scenario: scenario.clone(), address, wanted }))
+            Ok(Arc::new(ClusterTest { test, scenario: scenario.clone(), address, wanted }))
         };
         let ([west_test, east_test], [west_scenario, east_scenario]) = (tests, &pair);
         let parts = [part(west_test, west_scenario, west)?, part(east_test, east_scenario, east)?];
@@ -97,7 +97,7 @@ impl TwoTests {
         &self,
         clusters: &[ClusterThread<UnderTest>; 2],
         interrupt: &Interrupt,
-    ) -> Result<(End, std::time::Duration), Problem> {
+    ) -> Result<(ApplicationExit, std::time::Duration), Problem> {
         let [first, _] = clusters;
         let mut own = first.ask(|under| under.variables_as("kafka"))?;
         for cluster in clusters {
@@ -121,7 +121,7 @@ impl TwoTests {
     /// other cluster.
     fn inputs_for(&self, [west, east]: &[ClusterThread<UnderTest>; 2], index: usize) -> Result<Vec<InputElsewhere>, Problem> {
         let from = if index == 0 { east } else { west };
-        let input = |each: &Each| {
+        let input = |each: &ExpectedPairs| {
             let topic = topic_of(&each.from).to_owned();
             Ok((from.ask(move |under| under.seen.borrow().applications.records(under.live.names(), &topic))?, each.clone()))
         };
@@ -129,7 +129,7 @@ impl TwoTests {
     }
 
     /// Prints the verdicts of both clusters. Returns whether the test passed.
-    fn print(&self, clusters: &[ClusterThread<UnderTest>; 2], told: &[Told], seed: u64) -> Result<bool, Problem> {
+    fn print(&self, clusters: &[ClusterThread<UnderTest>; 2], told: &[ClusterVerdict], seed: u64) -> Result<bool, Problem> {
         let named = || clusters.iter().map(|cluster| &cluster.name).zip(told);
         let mut verdict = Verdict::of_clusters(named().map(|(name, told)| (name.as_str(), &told.verdict)));
         let has_line_fault = self.pair.iter().any(|scenario| !scenario.line_faults().is_empty());
@@ -169,7 +169,7 @@ pub(super) fn topic_of(named: &str) -> &str {
 }
 
 /// Assigns each option to the cluster that it refers to. Returns the `--each` expectations that span both clusters.
-fn share_options(whole: &Test, pair: &[Scenario; 2], tests: &mut [Test; 2]) -> Result<Vec<(usize, Each)>, Problem> {
+fn share_options(whole: &Test, pair: &[Scenario; 2], tests: &mut [Test; 2]) -> Result<Vec<(usize, ExpectedPairs)>, Problem> {
     let split = |option: &str, text: &str| -> Result<(usize, String), Problem> {
         let found =
             text.split_once('/').and_then(|(name, rest)| Some((pair.iter().position(|one| one.name == name)?, rest.to_owned())));
@@ -199,7 +199,7 @@ fn share_options(whole: &Test, pair: &[Scenario; 2], tests: &mut [Test; 2]) -> R
     for each in &whole.each {
         let ((source, from), (target, to)) = (split("--each", &each.from)?, split("--each", &each.to)?);
         if source == target {
-            give(source, &mut |test| test.each.push(Each { from: from.clone(), to: to.clone() }));
+            give(source, &mut |test| test.each.push(ExpectedPairs { from: from.clone(), to: to.clone() }));
         } else {
             across.push((source, each.clone()));
         }

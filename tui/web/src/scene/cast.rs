@@ -10,8 +10,8 @@ use tribunal::trace::narration::caption::{Actor, Records};
 use tribunal::trace::narration::listed;
 
 use super::Focus;
-use super::moment::Node;
-use super::survey::{Life, Survey};
+use super::moment::Participant;
+use super::survey::{RecordLife, Survey};
 
 /// The maximum numbers of brokers, offsets per broker and consumers in an animation.
 const BROKERS: usize = 3;
@@ -24,7 +24,7 @@ const KEY_MAX: usize = 9;
 const ORDERS: &str = "orders";
 
 #[derive(Clone, Debug)]
-pub(super) struct Cast {
+pub(super) struct SceneCast {
     pub(super) partition: TopicPartition,
     /// The brokers, sorted by ID. The list may include brokers that do not host a replica of the partition.
     pub(super) brokers: Vec<ProcessId>,
@@ -46,19 +46,19 @@ pub(super) struct Cast {
 
 #[derive(Clone, Debug)]
 pub(super) struct ShownRecord {
-    pub(super) life: Life,
+    pub(super) life: RecordLife,
     /// The label of the record in a log slot.
     pub(super) key: String,
 }
 
-impl Cast {
+impl SceneCast {
     /// Returns `None` if the followed record is not sent in this run.
     pub(super) fn of(events: &[Event], names: Names, survey: &Survey, focus: &Focus) -> Option<Self> {
         // With different settings, the producer may send the record to a different partition.
         let digest = *focus.records.get(focus.followed)?;
         let main = survey.life((focus.partition, digest)).or_else(|| survey.lives.iter().find(|life| life.id.1 == digest))?;
         let partition = main.id.0;
-        let lives: Vec<&Life> = focus.records.iter().filter_map(|digest| survey.life((partition, *digest))).collect();
+        let lives: Vec<&RecordLife> = focus.records.iter().filter_map(|digest| survey.life((partition, *digest))).collect();
         let mut records: Vec<ShownRecord> =
             lives.iter().map(|life| ShownRecord { life: (*life).clone(), key: key(life) }).collect();
         if let [one, other] = records.as_mut_slice()
@@ -121,25 +121,25 @@ impl Cast {
         self.offsets.iter().position(|known| *known == offset)
     }
 
-    pub(super) fn node(&self, process: ProcessId) -> Option<Node> {
-        let shop = (process == self.shop).then_some(Node::Shop);
-        self.broker(process).map(Node::Broker).or(shop).or_else(|| self.reader(process).map(Node::Reader))
+    pub(super) fn node(&self, process: ProcessId) -> Option<Participant> {
+        let shop = (process == self.shop).then_some(Participant::Shop);
+        self.broker(process).map(Participant::Broker).or(shop).or_else(|| self.reader(process).map(Participant::Reader))
     }
 
     /// Returns the name that the scenario gives to a process.
-    pub(super) fn id(&self, node: Node) -> String {
+    pub(super) fn id(&self, node: Participant) -> String {
         let process = match node {
-            Node::Broker(index) => self.brokers.get(index).copied(),
-            Node::Shop => Some(self.shop),
-            Node::Reader(index) => self.readers.get(index).copied(),
+            Participant::Broker(index) => self.brokers.get(index).copied(),
+            Participant::Shop => Some(self.shop),
+            Participant::Reader(index) => self.readers.get(index).copied(),
         };
         process.map(|process| self.names.process(process).into_owned()).unwrap_or_default()
     }
 
-    pub(super) fn actor(&self, node: Node) -> Actor {
+    pub(super) fn actor(&self, node: Participant) -> Actor {
         match node {
-            Node::Shop if self.is_orders => Actor::Shop,
-            Node::Reader(_) if self.is_orders && self.readers.len() == 1 => Actor::Warehouse,
+            Participant::Shop if self.is_orders => Actor::Shop,
+            Participant::Reader(_) if self.is_orders && self.readers.len() == 1 => Actor::Warehouse,
             _ => Actor::Named(self.id(node)),
         }
     }
@@ -152,7 +152,7 @@ impl Cast {
 }
 
 /// Returns the brokers to show, the indexes of those that host a replica, and the total number of replicas.
-fn brokers(events: &[Event], partition: TopicPartition, lives: &[&Life]) -> (Vec<ProcessId>, BTreeSet<usize>, usize) {
+fn brokers(events: &[Event], partition: TopicPartition, lives: &[&RecordLife]) -> (Vec<ProcessId>, BTreeSet<usize>, usize) {
     let is_replica = |event: &&Event| {
         matches!(&event.fact,
             Fact::Replica(ReplicaFact::BecameLeader { partition: of, .. } | ReplicaFact::BecameFollower { partition: of, .. })
@@ -178,7 +178,7 @@ fn brokers(events: &[Event], partition: TopicPartition, lives: &[&Life]) -> (Vec
 /// 2. other consumers that read one of the records;
 /// 3. the `known` consumers, which appear in the run that this run is compared with;
 /// 4. consumers that read the partition without a consumer group.
-pub(super) fn readers(survey: &Survey, partition: TopicPartition, lives: &[&Life], known: &[ProcessId]) -> Vec<ProcessId> {
+pub(super) fn readers(survey: &Survey, partition: TopicPartition, lives: &[&RecordLife], known: &[ProcessId]) -> Vec<ProcessId> {
     let reads = || lives.iter().rev().flat_map(|life| life.readers.iter().map(move |reader| (*life, *reader)));
     let troubled = reads().filter(|(life, reader)| survey.is_skipped(life, *reader) || survey.is_repeated(life, *reader));
     let others = survey.polls.iter().filter(|(of, reader)| *of == partition && !survey.groups.contains_key(reader));
@@ -192,7 +192,7 @@ pub(super) fn readers(survey: &Survey, partition: TopicPartition, lives: &[&Life
 
 /// Returns the offsets at which the animated records are stored. Any spare slots in the drawn log are given later offsets, but only
 /// offsets that are never written to. A slot that is drawn empty is therefore really empty.
-fn offsets(survey: &Survey, main: &Life, lives: &[&Life]) -> Vec<Offset> {
+fn offsets(survey: &Survey, main: &RecordLife, lives: &[&RecordLife]) -> Vec<Offset> {
     let mut offsets = distinct([main].iter().chain(lives).flat_map(|life| &life.stored).map(|(_, offset, _)| *offset));
     offsets.truncate(SLOTS);
     offsets.sort_unstable();
@@ -213,7 +213,7 @@ fn distinct<T: Ord + Copy>(all: impl Iterator<Item = T>) -> Vec<T> {
     all.filter(|one| seen.insert(*one)).collect()
 }
 
-fn key(life: &Life) -> String {
+fn key(life: &RecordLife) -> String {
     let key = life.key.as_ref().and_then(|key| std::str::from_utf8(key).ok());
     // XML cannot represent U+FFFE or U+FFFF.
     let key =

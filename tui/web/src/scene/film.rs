@@ -1,16 +1,16 @@
 //! Draws the animation that follows one record.
 //!
-//! The keyframes are computed from the [`Plan`].
+//! The keyframes are computed from the [`Schedule`].
 
 use std::fmt::Write as _;
 
 use tribunal::trace::narration::caption::{Actor, Badge};
 
-use super::cast::Cast;
-use super::keyframes::{FADE, Key, Piece, Sheet, card, fitted, path, text, with_head};
-use super::moment::{FLIGHT, Flying, Node, Seen, Spot};
+use super::cast::SceneCast;
+use super::keyframes::{FADE, Keyframe, Piece, Sheet, card, fitted, path, text, with_head};
+use super::moment::{FLIGHT, Flying, Overlay, Participant, Spot};
 use super::places::{Places, Point};
-use super::plan::{Flight, Plan, Span};
+use super::plan::{Appearance, Movement, Schedule};
 use super::targets::links;
 
 /// The space that a standalone SVG file reserves for the caption above the drawing and for the note about omitted details below it.
@@ -22,15 +22,15 @@ const FALL: (i64, i64) = (650, 46);
 const GROWN: i64 = 125;
 struct Film<'a> {
     places: &'a Places,
-    plan: &'a Plan,
-    cast: &'a Cast,
+    plan: &'a Schedule,
+    cast: &'a SceneCast,
     turns: Vec<i64>,
     pieces: Vec<Piece>,
 }
 
 /// Returns the SVG source. A standalone file includes the captions and honors `prefers-reduced-motion`, whereas the web page
 /// handles both itself.
-pub(super) fn film(places: &Places, plan: &Plan, cast: &Cast, title: &str, is_file: bool) -> String {
+pub(super) fn film(places: &Places, plan: &Schedule, cast: &SceneCast, title: &str, is_file: bool) -> String {
     let mut film = Film { places, plan, cast, turns: plan.turns(), pieces: Vec::new() };
     film.draw_ground();
     film.draw_links();
@@ -59,7 +59,7 @@ impl Film<'_> {
         let mut times: Vec<i64> = self.turns.iter().copied().chain(edges).collect();
         times.sort_unstable();
         times.dedup();
-        let mut keys: Vec<Key> = Vec::new();
+        let mut keys: Vec<Keyframe> = Vec::new();
         for at in times {
             let now = opacity(at);
             // End any fade that is still in progress, because keyframes must be in chronological order.
@@ -70,7 +70,7 @@ impl Film<'_> {
             if before == Some(now) {
                 continue;
             }
-            let key = |at, opacity| Key { at, place, size: 100, opacity };
+            let key = |at, opacity| Keyframe { at, place, size: 100, opacity };
             // A fade needs two keyframes, because CSS would otherwise interpolate all the way from the previous change.
             keys.extend(before.map(|before| key(at, before)));
             keys.push(key(if before.is_some() { at + FADE } else { at }, now));
@@ -136,8 +136,13 @@ impl Film<'_> {
     fn heading(&self, broker: usize, indent: i64, badge: Badge, class: &str) -> String {
         let area = self.places.broker(broker);
         let top = 28 - area.height / 2;
-        text(14 + indent - area.width / 2, top, self.cast.actor(Node::Broker(broker)).title(), &format!("name {class}"), "start")
-            + &text(area.width / 2 - 14, top, &badge.to_string(), &format!("soft {class}"), "end")
+        text(
+            14 + indent - area.width / 2,
+            top,
+            self.cast.actor(Participant::Broker(broker)).title(),
+            &format!("name {class}"),
+            "start",
+        ) + &text(area.width / 2 - 14, top, &badge.to_string(), &format!("soft {class}"), "end")
     }
 
     fn draw_machines(&mut self) {
@@ -145,7 +150,7 @@ impl Film<'_> {
         for broker in 0..self.cast.brokers.len() {
             let area = self.places.broker(broker);
             let (middle, size) = (area.middle(), (area.width, area.height));
-            let is_up = move |time| !plan.is_down(Node::Broker(broker), time);
+            let is_up = move |time| !plan.is_down(Participant::Broker(broker), time);
             let leads = move |time| shown(is_up(time) && plan.leads(broker, time));
             self.put(1, card("card", size, 10) + &self.slots(broker), middle);
             self.put_while(1, card("lead", size, 10) + &self.heading(broker, 22, Badge::Leader, ""), middle, leads);
@@ -156,7 +161,7 @@ impl Film<'_> {
     }
 
     fn draw_clients(&mut self) {
-        for client in [Node::Shop].into_iter().chain((0..self.cast.readers.len()).map(Node::Reader)) {
+        for client in [Participant::Shop].into_iter().chain((0..self.cast.readers.len()).map(Participant::Reader)) {
             let (area, actor) = (self.places.area(client), self.cast.actor(client));
             let (x, y) = (12 - area.width / 2, -area.height / 2);
             let (baseline, room) = match (self.places.is_flat(client), self.places.is_tall) {
@@ -197,39 +202,39 @@ impl Film<'_> {
         card("hole", size, 7) + &self.key(record, "ghost", size)
     }
 
-    fn draw_span(&mut self, span: &Span) {
+    fn draw_span(&mut self, span: &Appearance) {
         let (plan, places) = (self.plan, self.places);
         let is_seen = |time| shown(span.is_at(time));
         let letters = if places.is_small { 12 } else { 14 };
         // A crashed broker keeps its records on disk, so dim the records instead of hiding them.
         let on = |node| move |time| if plan.is_down(node, time) { is_seen(time) * 55 / 100 } else { is_seen(time) };
         match &span.seen {
-            &Seen::Record { broker, slot, record } => {
+            &Overlay::Record { broker, slot, record } => {
                 let place = places.point(Spot::Slot { broker, slot });
-                self.put_while(2, self.record(record, inner(places.slot)), place, on(Node::Broker(broker)));
+                self.put_while(2, self.record(record, inner(places.slot)), place, on(Participant::Broker(broker)));
                 if let Some(piece) = self.pieces.last_mut().filter(|_| span.falls) {
                     piece.keys.retain(|key| key.at < span.until);
-                    piece.keys.push(Key { at: span.until, place, size: 100, opacity: 100 });
-                    piece.keys.push(Key { at: span.until + FALL.0, place: (place.0, place.1 + FALL.1), size: 75, opacity: 0 });
+                    piece.keys.push(Keyframe { at: span.until, place, size: 100, opacity: 100 });
+                    piece.keys.push(Keyframe { at: span.until + FALL.0, place: (place.0, place.1 + FALL.1), size: 75, opacity: 0 });
                 }
             }
-            &Seen::Hole { broker, slot, record } => {
+            &Overlay::Hole { broker, slot, record } => {
                 self.put_while(2, self.hole(record, inner(places.slot)), places.point(Spot::Slot { broker, slot }), is_seen);
             }
-            &Seen::Mark { broker, slot, badge } => {
+            &Overlay::Mark { broker, slot, badge } => {
                 let svg = text(0, -places.slot.1 / 2 - 2, &badge.to_string(), "tiny mark", "middle");
-                self.put_while(2, svg, places.point(Spot::Slot { broker, slot }), on(Node::Broker(broker)));
+                self.put_while(2, svg, places.point(Spot::Slot { broker, slot }), on(Participant::Broker(broker)));
             }
-            &Seen::Line { client, record, is_missing } => {
+            &Overlay::Line { client, record, is_missing } => {
                 let svg = if is_missing { self.hole(record, places.chip) } else { self.record(record, places.chip) };
                 self.put_while(2, svg, places.point(Spot::Line(client, record)), on(client));
             }
-            Seen::Note { client, record, badge } => {
+            Overlay::Note { client, record, badge } => {
                 let room = if places.is_small && places.is_flat(*client) { 64 } else { 104 };
                 let svg = fitted((places.chip.0 / 2 + 4, 5), &badge.to_string(), "note", "start", (letters, room));
                 self.put_while(2, svg, places.point(Spot::Line(*client, *record)), on(*client));
             }
-            Seen::Status(client, status) => {
+            Overlay::Status(client, status) => {
                 let area = places.area(*client);
                 let (place, anchor, room) = match (places.is_flat(*client), places.is_tall) {
                     (true, _) => ((area.x + 12, area.middle().1 + 17), "start", area.width * 25 / 100),
@@ -238,10 +243,10 @@ impl Film<'_> {
                 };
                 self.put_while(2, fitted((0, 0), &status.to_string(), "soft", anchor, (letters, room)), place, is_seen);
             }
-            &Seen::Down(node, outage) => {
+            &Overlay::Down(node, outage) => {
                 let area = places.area(node);
                 let svg = match node {
-                    Node::Broker(broker) => {
+                    Participant::Broker(broker) => {
                         card("card off", (area.width, area.height), 10)
                             + &self.slots(broker)
                             + &self.heading(broker, 0, Badge::Down(outage), "offtext")
@@ -250,16 +255,16 @@ impl Film<'_> {
                 };
                 self.put_while(1, svg, area.middle(), is_seen);
             }
-            Seen::Cut(link) => self.put_while(3, GAP.to_owned(), places.middle_of(*link), is_seen),
-            Seen::Leader(_) => {}
+            Overlay::Cut(link) => self.put_while(3, GAP.to_owned(), places.middle_of(*link), is_seen),
+            Overlay::Leader(_) => {}
         }
     }
 
     /// Draws an item that moves along the link between two boxes. The keyframes are evenly spaced in time, and the item moves
     /// fastest halfway along the path. If `has_arrow` is set, an arrow is also drawn, which the web page shows when motion is
     /// disabled.
-    fn draw_flight(&mut self, flight: &Flight, has_arrow: bool) {
-        let Flight { what, from, to, is_lost, at } = *flight;
+    fn draw_flight(&mut self, flight: &Movement, has_arrow: bool) {
+        let Movement { what, from, to, is_lost, at } = *flight;
         let link = from.node().zip(to.node()).map(|(from, to)| self.places.link(from, to)).unwrap_or_default();
         let end = (!is_lost).then(|| self.places.point(to));
         let way: Vec<Point> = [self.places.point(from)].into_iter().chain(link.iter().copied()).chain(end).collect();
@@ -273,7 +278,7 @@ impl Film<'_> {
         };
         let keys = super::keyframes::flight(&way, at, grown, is_lost);
         if let (false, Flying::Record(record) | Flying::Answer(record)) = (link.is_empty(), what) {
-            let (look, key) = (self.hero(record), |at, opacity| Key { at, place: (0, 0), size: 100, opacity });
+            let (look, key) = (self.hero(record), |at, opacity| Keyframe { at, place: (0, 0), size: 100, opacity });
             let keys = vec![key(at, 0), key(at + FADE, 100), key(at + FLIGHT - FADE, 100), key(at + FLIGHT, 0)];
             self.pieces.push(Piece { layer: 0, svg: path(&format!("trail {look}"), &link), keys });
             if let Some(said) = self.plan.sentences.iter().find(|sentence| has_arrow && at < sentence.until) {

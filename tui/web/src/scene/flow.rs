@@ -16,7 +16,7 @@ use tribunal_screen::flow::{
 };
 use tribunal_screen::panes::put::width;
 
-use super::keyframes::{FADE, Key, Piece, Sheet, card, fitted, flight, path, with_head};
+use super::keyframes::{FADE, Keyframe, Piece, Sheet, card, fitted, flight, path, with_head};
 use super::moment::{BREATH, FLIGHT, NEXT, REST};
 use super::places::{Area, Point};
 use super::{Scene, SceneForm, SceneSentence, SceneTarget, TargetKind};
@@ -44,7 +44,7 @@ pub struct FlowRun<'a> {
 }
 
 /// One step of the animation.
-struct Shot {
+struct FlowStep {
     kind: StepKind,
     at: Instant,
     frame: FlowFrame,
@@ -54,7 +54,7 @@ struct Shot {
     until: i64,
 }
 
-impl Shot {
+impl FlowStep {
     /// Returns the time that the step's records take to travel.
     fn movement(&self) -> i64 {
         i64::try_from(self.frame.moves.len()).map_or(0, |moves| if moves == 0 { 0 } else { FLIGHT + (moves - 1) * NEXT / 2 })
@@ -80,7 +80,7 @@ impl Scene {
             SceneForm::Half => (66, 20),
             SceneForm::Phone => (52, 26),
         };
-        let mut all: Vec<(String, Vec<Shot>)> = runs.iter().map(|run| shots(run, size)).collect();
+        let mut all: Vec<(String, Vec<FlowStep>)> = runs.iter().map(|run| shots(run, size)).collect();
         schedule(all.iter_mut().map(|(_, shots)| shots.as_mut_slice()).collect());
         all.into_iter().zip(runs).map(|((title, shots), run)| scene(title, &shots, &run.trace.names(), form)).collect()
     }
@@ -93,9 +93,12 @@ impl Scene {
             .into_iter()
             .filter(|shot| shot.kind.is_turning_point())
             .reduce(|best, shot| if shot.kind.outranks(best.kind) { shot } else { best });
-        let Some(Shot { frame, .. }) = best else { return String::new() };
-        let pieces =
-            frame.items.iter().map(|item| Piece { layer: layer(&item.shape), svg: element(item), keys: vec![Key::shown(0, 100)] });
+        let Some(FlowStep { frame, .. }) = best else { return String::new() };
+        let pieces = frame.items.iter().map(|item| Piece {
+            layer: layer(&item.shape),
+            svg: element(item),
+            keys: vec![Keyframe::shown(0, 100)],
+        });
         let size = (i64::from(frame.columns) * CELL.0 + 2 * MARGIN, 13 * CELL.1 + 2 * MARGIN);
         Sheet { title: &title, description: "", size, top: 0, length: 0, class: "", look: LOOK, is_file: true }
             .write(&pieces.collect::<Vec<_>>())
@@ -103,7 +106,7 @@ impl Scene {
 }
 
 /// Returns the title of a run and the frame of each of its steps.
-fn shots(run: &FlowRun<'_>, (columns, rows): (i32, i32)) -> (String, Vec<Shot>) {
+fn shots(run: &FlowRun<'_>, (columns, rows): (i32, i32)) -> (String, Vec<FlowStep>) {
     let (events, names) = (&run.trace.events, run.trace.names());
     let FlowRun { scenario, is_as_written, selected, .. } = *run;
     let flow =
@@ -116,20 +119,20 @@ fn shots(run: &FlowRun<'_>, (columns, rows): (i32, i32)) -> (String, Vec<Shot>) 
             view.apply(event);
         }
         let (frame, caption) = (flow.frame(events, &view, step.step, &options), flow.caption(events, &view, index));
-        shots.push(Shot { kind: step.kind, at: step.at, frame, caption, from: 0, until: 0 });
+        shots.push(FlowStep { kind: step.kind, at: step.at, frame, caption, from: 0, until: 0 });
     }
     (if flow.title().is_empty() { scenario.name.clone() } else { flow.title().to_owned() }, shots)
 }
 
 /// Sets the times of all steps. The run whose next step is earliest in simulated time advances, and the other one waits unless its
 /// next step is the same.
-fn schedule(mut runs: Vec<&mut [Shot]>) {
+fn schedule(mut runs: Vec<&mut [FlowStep]>) {
     let (mut clock, mut next) = (0, vec![0; runs.len()]);
     loop {
         let upcoming = || runs.iter().zip(&next).filter_map(|(shots, index)| shots.get(*index));
         let Some((at, kind)) = upcoming().map(|shot| (shot.at, shot.kind)).min() else { break };
-        let is_due = |shot: &Shot| shot.kind == kind && (shot.at.since(at) <= SAME || kind == StepKind::Result);
-        let length = upcoming().filter(|shot| is_due(shot)).map(Shot::length).max().unwrap_or(0);
+        let is_due = |shot: &FlowStep| shot.kind == kind && (shot.at.since(at) <= SAME || kind == StepKind::Result);
+        let length = upcoming().filter(|shot| is_due(shot)).map(FlowStep::length).max().unwrap_or(0);
         for (shots, index) in runs.iter_mut().zip(&mut next) {
             if let Some(shot) = shots.get_mut(*index).filter(|shot| is_due(shot)) {
                 shot.from = clock;
@@ -145,7 +148,7 @@ fn schedule(mut runs: Vec<&mut [Shot]>) {
     }
 }
 
-fn scene(title: String, shots: &[Shot], names: &Names, form: SceneForm) -> Scene {
+fn scene(title: String, shots: &[FlowStep], names: &Names, form: SceneForm) -> Scene {
     let length = shots.last().map_or(0, |last| last.until);
     let columns = shots.first().map_or(0, |first| first.frame.columns);
     let rows = shots.iter().map(|shot| shot.frame.rows).max().unwrap_or(0);
@@ -159,7 +162,7 @@ fn scene(title: String, shots: &[Shot], names: &Names, form: SceneForm) -> Scene
         let end = shots.get(until).map_or(i64::MAX, |shot| if is_active { shot.from } else { shot.shown() });
         *groups.entry((layer(&item.shape), start, end)).or_default() += &element(item);
         if let (Shape::Arrow { path, .. }, true) = (&item.shape, is_active) {
-            let end = shots.get(until).map_or(i64::MAX, Shot::shown);
+            let end = shots.get(until).map_or(i64::MAX, FlowStep::shown);
             *groups.entry((0, start, end)).or_default() += &arrow(path, ArrowState::Idle);
         }
     }
@@ -197,7 +200,7 @@ fn scene(title: String, shots: &[Shot], names: &Names, form: SceneForm) -> Scene
 }
 
 /// Returns each distinct value of the frames with the first frame that has it and the first later frame that does not.
-fn spans<'a, T: Ord>(shots: &'a [Shot], values: impl Fn(&'a FlowFrame) -> &'a Vec<T>) -> Vec<(&'a T, usize, usize)> {
+fn spans<'a, T: Ord>(shots: &'a [FlowStep], values: impl Fn(&'a FlowFrame) -> &'a Vec<T>) -> Vec<(&'a T, usize, usize)> {
     let (mut open, mut closed) = (BTreeMap::<&T, usize>::new(), Vec::new());
     for (index, shot) in shots.iter().enumerate() {
         let now: BTreeMap<&T, usize> =
@@ -212,13 +215,17 @@ fn spans<'a, T: Ord>(shots: &'a [Shot], values: impl Fn(&'a FlowFrame) -> &'a Ve
 
 /// Returns the keyframes of an element that is visible from `from` until `until`. It fades out before its successor fades in, so
 /// that two texts never overlap.
-fn during(from: i64, until: i64) -> Vec<Key> {
-    let appear = if from == 0 { vec![Key::shown(0, 100)] } else { vec![Key::shown(from, 0), Key::shown(from + FADE / 3, 100)] };
-    let disappear = [Key::shown(until - 1, 100), Key::shown(until, 0)].into_iter().filter(|_| until != i64::MAX);
+fn during(from: i64, until: i64) -> Vec<Keyframe> {
+    let appear = if from == 0 {
+        vec![Keyframe::shown(0, 100)]
+    } else {
+        vec![Keyframe::shown(from, 0), Keyframe::shown(from + FADE / 3, 100)]
+    };
+    let disappear = [Keyframe::shown(until - 1, 100), Keyframe::shown(until, 0)].into_iter().filter(|_| until != i64::MAX);
     appear.into_iter().chain(disappear).collect()
 }
 
-fn sentence(shot: &Shot) -> SceneSentence {
+fn sentence(shot: &FlowStep) -> SceneSentence {
     let word = match shot.kind {
         StepKind::Fault => "fault",
         StepKind::Down => "down",
@@ -232,7 +239,7 @@ fn sentence(shot: &Shot) -> SceneSentence {
     SceneSentence { text: shot.caption.clone(), from, rests: from + shot.length(), until, at: shot.at, word, state }
 }
 
-fn targets(shots: &[Shot], names: &Names) -> Vec<SceneTarget> {
+fn targets(shots: &[FlowStep], names: &Names) -> Vec<SceneTarget> {
     let name = |process: ProcessId| names.process(process).into_owned();
     let mut targets: Vec<SceneTarget> = Vec::new();
     for (target, from, until) in spans(shots, |frame| &frame.targets).into_iter().rev() {
@@ -249,7 +256,7 @@ fn targets(shots: &[Shot], names: &Names) -> Vec<SceneTarget> {
             }
             Target::Partition { .. } | Target::Record { .. } => continue,
         };
-        let time = |index: usize| shots.get(index).map_or_else(|| shots.last().map_or(0, |last| last.until + 1), Shot::shown);
+        let time = |index: usize| shots.get(index).map_or_else(|| shots.last().map_or(0, |last| last.until + 1), FlowStep::shown);
         match targets.last_mut().filter(|last| last.kind == kind) {
             Some(last) => last.times.push((time(from), time(until))),
             None => targets.push(SceneTarget { label, kind, times: vec![(time(from), time(until))] }),

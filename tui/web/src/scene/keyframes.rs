@@ -18,7 +18,7 @@ const PARTS: i64 = 12;
 
 /// A keyframe, which holds an element's position, size and opacity at one time. Size and opacity are percentages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Key {
+pub(super) struct Keyframe {
     pub(super) at: i64,
     pub(super) place: Point,
     pub(super) size: i64,
@@ -29,10 +29,10 @@ pub(super) struct Key {
 pub(super) struct Piece {
     pub(super) layer: usize,
     pub(super) svg: String,
-    pub(super) keys: Vec<Key>,
+    pub(super) keys: Vec<Keyframe>,
 }
 
-impl Key {
+impl Keyframe {
     /// Returns a keyframe for an element that does not move.
     pub(super) fn shown(at: i64, opacity: i64) -> Self {
         Self { at, place: (0, 0), size: 100, opacity }
@@ -102,8 +102,8 @@ impl Sheet<'_> {
 
 /// Returns the keyframes of an element that starts to travel along `way` at the time `at`. The keyframes are evenly spaced in time,
 /// and the element moves fastest halfway along the path. `grown` is its size on the way, as a percentage.
-pub(super) fn flight(way: &[Point], at: i64, grown: i64, is_lost: bool) -> Vec<Key> {
-    let mut keys = vec![Key { at: at - 1, place: along(way, 0), size: 100, opacity: 0 }];
+pub(super) fn flight(way: &[Point], at: i64, grown: i64, is_lost: bool) -> Vec<Keyframe> {
+    let mut keys = vec![Keyframe { at: at - 1, place: along(way, 0), size: 100, opacity: 0 }];
     for part in 0..=PARTS {
         // A lost message travels along the link for two thirds of the flight time and then drops downward.
         let done = if is_lost { (part * 3 / 2).min(PARTS) } else { part };
@@ -112,10 +112,10 @@ pub(super) fn flight(way: &[Point], at: i64, grown: i64, is_lost: bool) -> Vec<K
         let (x, y) = along(way, eased(done));
         let place = if falls { (x, y + 30 * (part * 3 - PARTS * 2) / PARTS) } else { (x, y) };
         let opacity = if falls { (PARTS - part) * 300 / PARTS } else { 100 };
-        keys.push(Key { at: at + FLIGHT * part / PARTS, place, size: if is_inside { grown } else { 100 }, opacity });
+        keys.push(Keyframe { at: at + FLIGHT * part / PARTS, place, size: if is_inside { grown } else { 100 }, opacity });
     }
     // Keep the moving element visible until the static element at its destination has faded in.
-    keys.extend(keys.last().copied().map(|last| Key { at: at + FLIGHT + FADE, opacity: 0, ..last }));
+    keys.extend(keys.last().copied().map(|last| Keyframe { at: at + FLIGHT + FADE, opacity: 0, ..last }));
     keys
 }
 
@@ -125,8 +125,8 @@ fn eased(part: i64) -> i64 {
     if part * 2 < PARTS { cube(part) } else { 1_000 - cube(PARTS - part) }
 }
 
-fn look(key: &Key) -> String {
-    let Key { place: (x, y), size, opacity, .. } = key;
+fn look(key: &Keyframe) -> String {
+    let Keyframe { place: (x, y), size, opacity, .. } = key;
     let scale = if *size == 100 { String::new() } else { format!(" scale({}.{:02})", size / 100, size % 100) };
     let opacity = if *opacity == 100 { "1".to_owned() } else { format!(".{opacity:02}") };
     format!("transform:translate({x}px,{y}px){scale};opacity:{opacity}")

@@ -34,12 +34,12 @@ use tribunal::time::Instant;
 use tribunal::trace::Trace;
 use tribunal::trace::narration::counted;
 
-use cast::Cast;
+use cast::SceneCast;
 pub use flow::FlowRun;
-use moment::Moment;
+use moment::SceneStep;
 pub use places::Area;
 use places::Places;
-use plan::Plan;
+use plan::Schedule;
 use survey::Survey;
 pub use targets::{SceneTarget, TargetKind};
 
@@ -149,14 +149,15 @@ impl Focus {
             Wanted::Topic(topic) => survey.notable(|partition| names.topic(partition.topic) == topic),
             Wanted::Partition(wanted) => survey.notable(|partition| partition == wanted),
             Wanted::Record(partition, offset) => {
-                let is_there = |life: &&survey::Life| life.id.0 == partition && life.stored.iter().any(|(_, at, _)| *at == offset);
+                let is_there =
+                    |life: &&survey::RecordLife| life.id.0 == partition && life.stored.iter().any(|(_, at, _)| *at == offset);
                 Some(survey.lives.iter().find(is_there).ok_or(NoScene::NoOffset(offset))?)
             }
         };
         let main = main.ok_or(NoScene::NoRecord)?;
         let earlier = survey.lives.iter().take_while(|life| life.id != main.id);
         let before = earlier.filter(|life| (life.id.0, life.producer) == (main.id.0, main.producer)).last();
-        let lives: Vec<&survey::Life> = before.into_iter().chain([main]).collect();
+        let lives: Vec<&survey::RecordLife> = before.into_iter().chain([main]).collect();
         let records: Vec<Digest> = lives.iter().map(|life| life.id.1).collect();
         let readers = cast::readers(&survey, main.id.0, &lives, &[]);
         let is_written = |topic| survey.lives.iter().any(|life| life.id.0.topic == topic);
@@ -185,7 +186,7 @@ impl Scene {
     /// Returns an error if the followed record is not sent in this run.
     pub fn of(trace: &Trace, focus: &Focus, form: SceneForm) -> Result<Self, NoScene> {
         let (cast, moments) = told(trace, focus)?;
-        Ok(Self::drawn(&cast, &Plan::of(&moments), form))
+        Ok(Self::drawn(&cast, &Schedule::of(&moments), form))
     }
 
     /// Builds synchronized animations of two runs. Steps that occur in both runs start at the same time.
@@ -195,11 +196,11 @@ impl Scene {
     /// Returns an error unless the followed record is sent in both runs.
     pub fn beside([one, other]: [&Trace; 2], focus: &Focus, form: SceneForm) -> Result<[Self; 2], NoScene> {
         let (one, other) = (told(one, focus)?, told(other, focus)?);
-        let [first, second] = Plan::together(&one.1, &other.1);
+        let [first, second] = Schedule::together(&one.1, &other.1);
         Ok([Self::drawn(&one.0, &first, form), Self::drawn(&other.0, &second, form)])
     }
 
-    fn drawn(cast: &Cast, plan: &Plan, form: SceneForm) -> Self {
+    fn drawn(cast: &SceneCast, plan: &Schedule, form: SceneForm) -> Self {
         let places = Places::of(form, cast.readers.len());
         let title = format!("Where did {} go?", cast.describe([cast.followed]));
         let sentence = |plan::Sentence { text, from, rests, until, at, word }| SceneSentence {
@@ -221,9 +222,9 @@ impl Scene {
     }
 }
 
-fn told(trace: &Trace, focus: &Focus) -> Result<(Cast, Vec<Moment>), NoScene> {
+fn told(trace: &Trace, focus: &Focus) -> Result<(SceneCast, Vec<SceneStep>), NoScene> {
     let survey = Survey::of(&trace.events);
-    let mut cast = Cast::of(&trace.events, trace.names(), &survey, focus).ok_or(NoScene::NoRecord)?;
+    let mut cast = SceneCast::of(&trace.events, trace.names(), &survey, focus).ok_or(NoScene::NoRecord)?;
     let (moments, untold) = teller::moments(&trace.events, &survey, &cast);
     if untold > 0 {
         let omitted = counted(untold, "step");

@@ -1,5 +1,5 @@
-//! Defines [`Moment`], which is one step of the animation with its caption and its visual changes. Brokers, consumers, records and
-//! slots are identified by their indexes in `Cast`.
+//! Defines [`SceneStep`], which is one step of the animation with its caption and its visual changes. Brokers, consumers, records and
+//! slots are identified by their indexes in `SceneCast`.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ pub(super) const FALLEN: i64 = 700;
 
 /// The box of a client or a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Node {
+pub(super) enum Participant {
     Shop,
     Reader(usize),
     Broker(usize),
@@ -25,10 +25,10 @@ pub(super) enum Node {
 
 /// An undirected network link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Link(pub(super) Node, pub(super) Node);
+pub(super) struct LinkEnds(pub(super) Participant, pub(super) Participant);
 
-impl Link {
-    pub(super) fn between(one: Node, other: Node) -> Self {
+impl LinkEnds {
+    pub(super) fn between(one: Participant, other: Participant) -> Self {
         Self(one.min(other), one.max(other))
     }
 }
@@ -41,20 +41,20 @@ pub(super) enum Spot {
         slot: usize,
     },
     /// A record's entry in a client's list.
-    Line(Node, usize),
+    Line(Participant, usize),
     /// The badge next to a record's entry in a client's list.
-    Note(Node, usize),
+    Note(Participant, usize),
     Star(usize),
     Controller,
     /// The center of a box.
-    Whole(Node),
+    Whole(Participant),
 }
 
 impl Spot {
     /// Returns the client or broker whose network links lead to this position.
-    pub(super) fn node(self) -> Option<Node> {
+    pub(super) fn node(self) -> Option<Participant> {
         match self {
-            Self::Slot { broker, .. } => Some(Node::Broker(broker)),
+            Self::Slot { broker, .. } => Some(Participant::Broker(broker)),
             Self::Line(node, _) | Self::Note(node, _) | Self::Whole(node) => Some(node),
             Self::Star(_) | Self::Controller => None,
         }
@@ -63,7 +63,7 @@ impl Spot {
 
 /// A stationary element of the animation that is visible for a period of time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Seen {
+pub(super) enum Overlay {
     Record {
         broker: usize,
         slot: usize,
@@ -83,46 +83,46 @@ pub(super) enum Seen {
     },
     /// A record in a client's list.
     Line {
-        client: Node,
+        client: Participant,
         record: usize,
         is_missing: bool,
     },
     Note {
-        client: Node,
+        client: Participant,
         record: usize,
         badge: Badge,
     },
     /// The badge below a client's name.
-    Status(Node, Badge),
-    Down(Node, Outage),
-    Cut(Link),
+    Status(Participant, Badge),
+    Down(Participant, Outage),
+    Cut(LinkEnds),
     Leader(usize),
 }
 
 /// A part of the drawing that shows at most one element at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Subject {
+pub(super) enum OverlaySlot {
     Slot(usize, usize),
     Mark(usize, usize),
-    Line(Node, usize),
-    Note(Node, usize),
-    Status(Node),
-    Down(Node),
-    Cut(Link),
+    Line(Participant, usize),
+    Note(Participant, usize),
+    Status(Participant),
+    Down(Participant),
+    Cut(LinkEnds),
     Leader,
 }
 
-impl Seen {
-    pub(super) fn subject(&self) -> Subject {
+impl Overlay {
+    pub(super) fn subject(&self) -> OverlaySlot {
         match *self {
-            Self::Record { broker, slot, .. } | Self::Hole { broker, slot, .. } => Subject::Slot(broker, slot),
-            Self::Mark { broker, slot, .. } => Subject::Mark(broker, slot),
-            Self::Line { client, record, .. } => Subject::Line(client, record),
-            Self::Note { client, record, .. } => Subject::Note(client, record),
-            Self::Status(client, _) => Subject::Status(client),
-            Self::Down(node, _) => Subject::Down(node),
-            Self::Cut(link) => Subject::Cut(link),
-            Self::Leader(_) => Subject::Leader,
+            Self::Record { broker, slot, .. } | Self::Hole { broker, slot, .. } => OverlaySlot::Slot(broker, slot),
+            Self::Mark { broker, slot, .. } => OverlaySlot::Mark(broker, slot),
+            Self::Line { client, record, .. } => OverlaySlot::Line(client, record),
+            Self::Note { client, record, .. } => OverlaySlot::Note(client, record),
+            Self::Status(client, _) => OverlaySlot::Status(client),
+            Self::Down(node, _) => OverlaySlot::Down(node),
+            Self::Cut(link) => OverlaySlot::Cut(link),
+            Self::Leader(_) => OverlaySlot::Leader,
         }
     }
 }
@@ -139,9 +139,9 @@ pub(super) enum Flying {
 /// ([`BREATH`]).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Act {
-    See(Seen, i64),
+    See(Overlay, i64),
     Hide {
-        subject: Subject,
+        subject: OverlaySlot,
         falls: bool,
         after: i64,
     },
@@ -160,7 +160,7 @@ impl Act {
         Self::Fly { what, from, to, is_lost: false, after: 0 }
     }
 
-    pub(super) fn hide(subject: Subject) -> Self {
+    pub(super) fn hide(subject: OverlaySlot) -> Self {
         Self::Hide { subject, falls: false, after: 0 }
     }
 
@@ -189,17 +189,17 @@ pub(super) enum MomentKind {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Moment {
+pub(super) struct SceneStep {
     pub(super) at: Instant,
     pub(super) kind: MomentKind,
     /// The caption, or `None` if this animation step changes the drawing without a caption.
     pub(super) caption: Option<Caption>,
-    pub(super) actors: BTreeSet<Node>,
+    pub(super) actors: BTreeSet<Participant>,
     pub(super) records: BTreeSet<usize>,
     pub(super) acts: Vec<Act>,
 }
 
-impl Moment {
+impl SceneStep {
     pub(super) fn is_silent(&self) -> bool {
         self.caption.is_none()
     }

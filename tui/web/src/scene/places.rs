@@ -4,7 +4,7 @@
 use serde::Serialize;
 
 use super::SceneForm;
-use super::moment::{Link, Node, Spot};
+use super::moment::{LinkEnds, Participant, Spot};
 
 pub(super) type Point = (i64, i64);
 
@@ -117,17 +117,17 @@ impl Places {
         self.brokers.get(index).copied().unwrap_or(self.controller)
     }
 
-    pub(super) fn area(&self, node: Node) -> Area {
+    pub(super) fn area(&self, node: Participant) -> Area {
         match node {
-            Node::Broker(broker) => self.broker(broker),
-            Node::Shop => self.shop,
-            Node::Reader(reader) => self.readers.get(reader).copied().unwrap_or(self.controller),
+            Participant::Broker(broker) => self.broker(broker),
+            Participant::Shop => self.shop,
+            Participant::Reader(reader) => self.readers.get(reader).copied().unwrap_or(self.controller),
         }
     }
 
     /// Returns whether a client's records are listed next to its name instead of below it.
-    pub(super) fn is_flat(&self, client: Node) -> bool {
-        self.is_tall && (client == Node::Shop || !self.has_two_readers)
+    pub(super) fn is_flat(&self, client: Participant) -> bool {
+        self.is_tall && (client == Participant::Shop || !self.has_two_readers)
     }
 
     /// Returns the coordinates of the center of a [`Spot`].
@@ -160,26 +160,28 @@ impl Places {
     }
 
     /// Returns the vertices of the line between two boxes.
-    pub(super) fn link(&self, from: Node, to: Node) -> Vec<Point> {
+    pub(super) fn link(&self, from: Participant, to: Participant) -> Vec<Point> {
         match (from, to) {
-            (Node::Broker(_), Node::Broker(_)) => vec![edge(self.area(from), self.area(to)), edge(self.area(to), self.area(from))],
-            (Node::Broker(_), _) => self.link(to, from).into_iter().rev().collect(),
+            (Participant::Broker(_), Participant::Broker(_)) => {
+                vec![edge(self.area(from), self.area(to)), edge(self.area(to), self.area(from))]
+            }
+            (Participant::Broker(_), _) => self.link(to, from).into_iter().rev().collect(),
             _ if self.is_tall => self.link_from_above_or_below(from, self.area(to)),
             _ => self.link_from_beside(from, self.area(to)),
         }
     }
 
     /// Returns the position of a link's failure marker, which is the midpoint of the link's longest segment.
-    pub(super) fn middle_of(&self, link: Link) -> Point {
+    pub(super) fn middle_of(&self, link: LinkEnds) -> Point {
         let way = self.link(link.0, link.1);
         let parts = way.iter().zip(way.iter().skip(1));
         let longest = parts.max_by_key(|(from, to)| (from.0 - to.0).abs() + (from.1 - to.1).abs());
         longest.map(|(from, to)| (from.0.midpoint(to.0), from.1.midpoint(to.1))).unwrap_or_default()
     }
 
-    fn link_from_above_or_below(&self, client: Node, machine: Area) -> Vec<Point> {
+    fn link_from_above_or_below(&self, client: Participant, machine: Area) -> Vec<Point> {
         let (area, middle) = (self.area(client), machine.middle().0);
-        let Node::Reader(reader) = client else { return vec![(middle, area.y + area.height), (middle, machine.y)] };
+        let Participant::Reader(reader) = client else { return vec![(middle, area.y + area.height), (middle, machine.y)] };
         // Route the link around the bottom broker, and give each consumer a separate line.
         let second = i64::from(reader > 0);
         let x = match () {
@@ -195,12 +197,12 @@ impl Places {
         vec![(own, area.y), (own, lane), (x, lane), end]
     }
 
-    fn link_from_beside(&self, client: Node, machine: Area) -> Vec<Point> {
+    fn link_from_beside(&self, client: Participant, machine: Area) -> Vec<Point> {
         let area = self.area(client);
         let ((x, y), machine_y) = (area.middle(), machine.middle().1);
-        let is_shop = client == Node::Shop;
+        let is_shop = client == Participant::Shop;
         let side = if is_shop { machine.x } else { machine.x + machine.width };
-        if let (Node::Reader(reader), true) = (client, self.has_two_readers) {
+        if let (Participant::Reader(reader), true) = (client, self.has_two_readers) {
             // Route this link through the gap between the cluster and the consumers, so that it does not cross another broker.
             let (lane, end) = if reader == 0 { (area.x - 12, machine_y - 16) } else { (area.x - 24, machine_y + 16) };
             let lane = if machine_y > self.size.1 * 2 / 3 { 2 * area.x - 36 - lane } else { lane };

@@ -1,4 +1,4 @@
-//! Schedules the steps of the animation on its timeline. The resulting [`Plan`] gives the start and end time of every visible
+//! Schedules the steps of the animation on its timeline. The resulting [`Schedule`] gives the start and end time of every visible
 //! element.
 
 use std::collections::BTreeMap;
@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use tribunal::time::{Duration, Instant};
 use tribunal_console::text::reading_time;
 
-use super::moment::{Act, BREATH, FLIGHT, Flying, Link, Moment, MomentKind, Node, REST, Seen, Spot, Subject};
+use super::moment::{Act, BREATH, FLIGHT, Flying, LinkEnds, MomentKind, Overlay, OverlaySlot, Participant, REST, SceneStep, Spot};
 
 /// When two runs are compared, their faults or elections are treated as the same step if they are at most this far apart in time.
 const SAME: Duration = Duration::from_millis(100);
@@ -15,22 +15,22 @@ const ALWAYS: i64 = i64::MAX;
 
 /// An element and the interval during which it is visible.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Span {
-    pub(super) seen: Seen,
+pub(super) struct Appearance {
+    pub(super) seen: Overlay,
     pub(super) from: i64,
     pub(super) until: i64,
     /// Whether the record is animated as dropping out of its log when the interval ends.
     pub(super) falls: bool,
 }
 
-impl Span {
+impl Appearance {
     pub(super) fn is_at(&self, time: i64) -> bool {
         (self.from..self.until).contains(&time)
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Flight {
+pub(super) struct Movement {
     pub(super) what: Flying,
     pub(super) from: Spot,
     pub(super) to: Spot,
@@ -52,24 +52,24 @@ pub(super) struct Sentence {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Plan {
-    pub(super) spans: Vec<Span>,
-    pub(super) flights: Vec<Flight>,
+pub(super) struct Schedule {
+    pub(super) spans: Vec<Appearance>,
+    pub(super) flights: Vec<Movement>,
     pub(super) sentences: Vec<Sentence>,
     pub(super) length: i64,
-    /// Maps each [`Subject`] to the index of the span that is visible after the most recently scheduled step.
-    open: BTreeMap<Subject, usize>,
+    /// Maps each [`OverlaySlot`] to the index of the span that is visible after the most recently scheduled step.
+    open: BTreeMap<OverlaySlot, usize>,
 }
 
-impl Plan {
-    pub(super) fn of(moments: &[Moment]) -> Self {
+impl Schedule {
+    pub(super) fn of(moments: &[SceneStep]) -> Self {
         let mut plan = Self::default();
         moments.iter().for_each(|moment| plan.add(moment));
         plan
     }
 
     /// Returns two schedules of equal length in which corresponding animation steps start at the same time.
-    pub(super) fn together(mut one: &[Moment], mut other: &[Moment]) -> [Self; 2] {
+    pub(super) fn together(mut one: &[SceneStep], mut other: &[SceneStep]) -> [Self; 2] {
         let mut plans = [Self::default(), Self::default()];
         loop {
             let shared = one
@@ -100,7 +100,7 @@ impl Plan {
         }
     }
 
-    fn add(&mut self, moment: &Moment) {
+    fn add(&mut self, moment: &SceneStep) {
         // Elements that are added before the first caption are visible from the first frame.
         let is_given = self.length == 0 && moment.is_silent();
         let at = |after: i64, length: i64| if is_given { -1 } else { length + BREATH + after };
@@ -109,7 +109,7 @@ impl Plan {
                 Act::See(ref seen, after) => self.see(seen.clone(), at(after, self.length)),
                 Act::Hide { subject, falls, after } => self.hide(subject, at(after, self.length), falls && !is_given),
                 Act::Fly { what, from, to, is_lost, after } => {
-                    self.flights.push(Flight { what, from, to, is_lost, at: at(after, self.length) });
+                    self.flights.push(Movement { what, from, to, is_lost, at: at(after, self.length) });
                 }
             }
         }
@@ -127,44 +127,44 @@ impl Plan {
     }
 
     /// Shows an element, replacing any element that occupies the same part of the drawing.
-    fn see(&mut self, seen: Seen, at: i64) {
+    fn see(&mut self, seen: Overlay, at: i64) {
         let subject = seen.subject();
         if self.open.get(&subject).and_then(|index| self.spans.get(*index)).is_some_and(|span| span.seen == seen) {
             return;
         }
         self.hide(subject, at, false);
         self.open.insert(subject, self.spans.len());
-        self.spans.push(Span { seen, from: at, until: ALWAYS, falls: false });
+        self.spans.push(Appearance { seen, from: at, until: ALWAYS, falls: false });
     }
 
-    fn hide(&mut self, subject: Subject, at: i64, falls: bool) {
+    fn hide(&mut self, subject: OverlaySlot, at: i64, falls: bool) {
         if let Some(span) = self.open.remove(&subject).and_then(|index| self.spans.get_mut(index)) {
             (span.until, span.falls) = (at, falls && at > span.from);
         }
     }
 
-    pub(super) fn seen(&self, subject: Subject, time: i64) -> Option<&Seen> {
+    pub(super) fn seen(&self, subject: OverlaySlot, time: i64) -> Option<&Overlay> {
         self.spans.iter().find(|span| span.is_at(time) && span.seen.subject() == subject).map(|span| &span.seen)
     }
 
-    pub(super) fn is_down(&self, node: Node, time: i64) -> bool {
-        self.seen(Subject::Down(node), time).is_some()
+    pub(super) fn is_down(&self, node: Participant, time: i64) -> bool {
+        self.seen(OverlaySlot::Down(node), time).is_some()
     }
 
     pub(super) fn leads(&self, broker: usize, time: i64) -> bool {
-        self.seen(Subject::Leader, time) == Some(&Seen::Leader(broker))
+        self.seen(OverlaySlot::Leader, time) == Some(&Overlay::Leader(broker))
     }
 
     /// Returns whether one end of a link is the leader. Clients and followers send their requests only to the leader.
-    pub(super) fn is_used(&self, link: Link, time: i64) -> bool {
-        [link.0, link.1].into_iter().any(|end| matches!(end, Node::Broker(broker) if self.leads(broker, time)))
+    pub(super) fn is_used(&self, link: LinkEnds, time: i64) -> bool {
+        [link.0, link.1].into_iter().any(|end| matches!(end, Participant::Broker(broker) if self.leads(broker, time)))
     }
 
-    pub(super) fn is_cut(&self, link: Link, time: i64) -> bool {
-        self.seen(Subject::Cut(link), time).is_some()
+    pub(super) fn is_cut(&self, link: LinkEnds, time: i64) -> bool {
+        self.seen(OverlaySlot::Cut(link), time).is_some()
     }
 
-    pub(super) fn works(&self, link: Link, time: i64) -> bool {
+    pub(super) fn works(&self, link: LinkEnds, time: i64) -> bool {
         !self.is_cut(link, time) && !self.is_down(link.0, time) && !self.is_down(link.1, time)
     }
 
@@ -192,7 +192,7 @@ impl Plan {
     }
 }
 
-fn is_same(one: &Moment, other: &Moment) -> bool {
+fn is_same(one: &SceneStep, other: &SceneStep) -> bool {
     let apart = one.at.since(other.at).max(other.at.since(one.at));
     let is_near = match one.kind {
         MomentKind::End => one.records == other.records,

@@ -15,7 +15,7 @@ pub(super) const LONG: Duration = Duration::from_millis(250);
 pub(super) type RecordKey = (TopicPartition, Digest);
 
 #[derive(Clone, Debug)]
-pub(super) struct Life {
+pub(super) struct RecordLife {
     pub(super) id: RecordKey,
     pub(super) producer: ProcessId,
     pub(super) send: SendId,
@@ -38,7 +38,7 @@ pub(super) struct Life {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Transaction {
+struct SurveyedTransaction {
     partition: TopicPartition,
     producer: ProducerId,
     first: Offset,
@@ -49,11 +49,11 @@ struct Transaction {
 #[derive(Debug, Default)]
 pub(super) struct Survey {
     /// The history of each record, in the order in which the records were sent.
-    pub(super) lives: Vec<Life>,
+    pub(super) lives: Vec<RecordLife>,
     index: BTreeMap<RecordKey, usize>,
     /// The contents of each replica's log, as indexes into `lives`.
     logs: BTreeMap<(ProcessId, TopicPartition), BTreeMap<Offset, usize>>,
-    transactions: Vec<Transaction>,
+    transactions: Vec<SurveyedTransaction>,
     pub(super) groups: BTreeMap<ProcessId, GroupId>,
     /// The consumers that report when they have processed a record.
     pub(super) workers: BTreeSet<ProcessId>,
@@ -79,11 +79,11 @@ impl Survey {
         survey
     }
 
-    pub(super) fn life(&self, id: RecordKey) -> Option<&Life> {
+    pub(super) fn life(&self, id: RecordKey) -> Option<&RecordLife> {
         self.lives.get(*self.index.get(&id)?)
     }
 
-    fn change(&mut self, id: RecordKey, change: impl FnOnce(&mut Life)) {
+    fn change(&mut self, id: RecordKey, change: impl FnOnce(&mut RecordLife)) {
         if let Some(life) = self.index.get(&id).and_then(|index| self.lives.get_mut(*index)) {
             change(life);
         }
@@ -96,7 +96,7 @@ impl Survey {
                 let id = (*partition, record.digest);
                 if !self.index.contains_key(&id) {
                     self.index.insert(id, self.lives.len());
-                    self.lives.push(Life::new(id, event, *send, record.key.clone()));
+                    self.lives.push(RecordLife::new(id, event, *send, record.key.clone()));
                 }
                 self.change(id, |life| life.sends += 1);
             }
@@ -143,17 +143,23 @@ impl Survey {
                 }
             }
             LogFact::TransactionBegan { partition, producer, first, .. } => {
-                self.transactions.push(Transaction { partition: *partition, producer: *producer, first: *first, end: None });
+                self.transactions.push(SurveyedTransaction {
+                    partition: *partition,
+                    producer: *producer,
+                    first: *first,
+                    end: None,
+                });
             }
             LogFact::TransactionEnded { partition, producer, first: Some(first), marker, is_committed, .. } => {
-                let is_it =
-                    |open: &&mut Transaction| (open.partition, open.producer, open.first) == (*partition, *producer, *first);
+                let is_it = |open: &&mut SurveyedTransaction| {
+                    (open.partition, open.producer, open.first) == (*partition, *producer, *first)
+                };
                 if let Some(open) = self.transactions.iter_mut().rev().find(is_it) {
                     open.end = Some((*marker, *is_committed));
                 }
             }
             _ => {
-                let Some(removal) = Removal::of(fact) else { return };
+                let Some(removal) = LogRemoval::of(fact) else { return };
                 let Some(log) = self.logs.get_mut(&(broker, removal.partition)) else { return };
                 for (offset, index) in removal.take(log) {
                     let Some(life) = self.lives.get_mut(index) else { continue };
@@ -167,7 +173,7 @@ impl Survey {
         }
     }
 
-    fn transaction_at(&self, life: &Life, offset: Offset) -> Option<&Transaction> {
+    fn transaction_at(&self, life: &RecordLife, offset: Offset) -> Option<&SurveyedTransaction> {
         let producer = life.stored.iter().find(|(_, at, _)| *at == offset)?.2?;
         self.transactions.iter().rfind(|transaction| {
             (transaction.partition, transaction.producer) == (life.id.0, producer)
@@ -178,35 +184,35 @@ impl Survey {
 
     /// Returns `None` if the record at `offset` is not part of a transaction. For a transactional record, returns
     /// `Some(Some(true))` if the transaction commits, `Some(Some(false))` if it aborts and `Some(None)` if it never ends.
-    pub(super) fn transaction(&self, life: &Life, offset: Offset) -> Option<Option<bool>> {
+    pub(super) fn transaction(&self, life: &RecordLife, offset: Offset) -> Option<Option<bool>> {
         self.transaction_at(life, offset).map(|transaction| transaction.end.map(|(_, is_committed)| is_committed))
     }
 
     /// Returns the offset of the marker that ends a record's transaction.
-    pub(super) fn marker(&self, life: &Life, offset: Offset) -> Option<Offset> {
+    pub(super) fn marker(&self, life: &RecordLife, offset: Offset) -> Option<Offset> {
         Some(self.transaction_at(life, offset)?.end?.0)
     }
 
-    pub(super) fn is_aborted(&self, life: &Life) -> bool {
+    pub(super) fn is_aborted(&self, life: &RecordLife) -> bool {
         !life.stored.is_empty() && life.stored.iter().all(|(_, offset, _)| self.transaction(life, *offset) == Some(Some(false)))
     }
 
     /// Returns the members of `reader`'s consumer group that processed a record. A member is listed more than once if it processed
     /// the record more than once.
-    pub(super) fn handlers(&self, life: &Life, reader: ProcessId) -> Vec<ProcessId> {
+    pub(super) fn handlers(&self, life: &RecordLife, reader: ProcessId) -> Vec<ProcessId> {
         let group = self.groups.get(&reader);
         let is_fellow = |other: &ProcessId| *other == reader || (group.is_some() && self.groups.get(other) == group);
         life.handled.iter().map(|(by, _)| *by).filter(is_fellow).collect()
     }
 
     /// Returns whether a record was skipped: a consumer read it, but the group committed a later offset without processing it.
-    pub(super) fn is_skipped(&self, life: &Life, reader: ProcessId) -> bool {
+    pub(super) fn is_skipped(&self, life: &RecordLife, reader: ProcessId) -> bool {
         let committed = self.groups.get(&reader).and_then(|group| self.committed.get(&(group.clone(), life.id.0)));
         let is_passed = committed.is_some_and(|committed| life.stored.iter().all(|(_, offset, _)| offset < committed));
         is_passed && self.workers.contains(&reader) && life.readers.contains(&reader) && self.handlers(life, reader).is_empty()
     }
 
-    pub(super) fn is_repeated(&self, life: &Life, reader: ProcessId) -> bool {
+    pub(super) fn is_repeated(&self, life: &RecordLife, reader: ProcessId) -> bool {
         life.sends == 1 && self.handlers(life, reader).len() > 1
     }
 
@@ -216,9 +222,9 @@ impl Survey {
     /// 2. the record with the longest delay;
     /// 3. the record sent just after the first fault, or the last record if none is sent after that fault;
     /// 4. the second record of a partition, so that the first record can show the normal case.
-    pub(super) fn notable(&self, is_wanted: impl Fn(TopicPartition) -> bool) -> Option<&Life> {
+    pub(super) fn notable(&self, is_wanted: impl Fn(TopicPartition) -> bool) -> Option<&RecordLife> {
         let lives = || self.lives.iter().filter(|life| is_wanted(life.id.0));
-        let kinds: [&dyn Fn(&Life) -> bool; 7] = [
+        let kinds: [&dyn Fn(&RecordLife) -> bool; 7] = [
             &|life| life.answered.is_some() && life.holders.is_empty(),
             &|life| self.is_aborted(life),
             &|life| life.readers.iter().any(|reader| self.is_skipped(life, *reader)),
@@ -236,7 +242,7 @@ impl Survey {
     }
 }
 
-impl Life {
+impl RecordLife {
     fn new(id: RecordKey, event: &Event, send: SendId, key: Option<Bytes>) -> Self {
         Self {
             id,
@@ -262,7 +268,7 @@ impl Life {
 }
 
 /// The removal of records from a log.
-pub(super) struct Removal {
+pub(super) struct LogRemoval {
     pub(super) partition: TopicPartition,
     pub(super) how: Removed,
 }
@@ -279,7 +285,7 @@ pub(super) enum Removed {
     Dropped,
 }
 
-impl Removal {
+impl LogRemoval {
     pub(super) fn of(fact: &LogFact) -> Option<Self> {
         let (partition, how) = match fact {
             LogFact::LogTruncated { partition, to, why, .. } => (*partition, Removed::Truncated(*to, *why)),

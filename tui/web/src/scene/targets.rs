@@ -1,11 +1,11 @@
-//! Derives the clickable areas of an animation from its [`Plan`], along with a text description for screen readers.
+//! Derives the clickable areas of an animation from its [`Schedule`], along with a text description for screen readers.
 
 use serde::Serialize;
 
-use super::cast::Cast;
-use super::moment::{Link, Node, Seen, Spot, Subject};
+use super::cast::SceneCast;
+use super::moment::{LinkEnds, Overlay, OverlaySlot, Participant, Spot};
 use super::places::{Area, Places, Point};
-use super::plan::Plan;
+use super::plan::Schedule;
 
 /// A clickable area of the animation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -41,7 +41,7 @@ pub enum TargetKind {
 }
 
 /// Returns the clickable areas. If areas overlap, the area that is later in the list is on top.
-pub(super) fn targets(places: &Places, plan: &Plan, cast: &Cast) -> Vec<SceneTarget> {
+pub(super) fn targets(places: &Places, plan: &Schedule, cast: &SceneCast) -> Vec<SceneTarget> {
     let mut targets = Vec::new();
     for link in links(cast) {
         let way = places.link(link.0, link.1);
@@ -52,7 +52,7 @@ pub(super) fn targets(places: &Places, plan: &Plan, cast: &Cast) -> Vec<SceneTar
         });
     }
     for broker in 0..cast.brokers.len() {
-        let (node, area) = (Node::Broker(broker), places.broker(broker));
+        let (node, area) = (Participant::Broker(broker), places.broker(broker));
         targets.push(SceneTarget {
             label: format!("Crash {}", cast.actor(node)),
             kind: TargetKind::Machine { name: cast.id(node), area },
@@ -61,13 +61,13 @@ pub(super) fn targets(places: &Places, plan: &Plan, cast: &Cast) -> Vec<SceneTar
     }
     for span in &plan.spans {
         let (record, spot, size) = match span.seen {
-            Seen::Record { broker, slot, record } | Seen::Hole { broker, slot, record } => {
+            Overlay::Record { broker, slot, record } | Overlay::Hole { broker, slot, record } => {
                 (record, Spot::Slot { broker, slot }, places.slot)
             }
-            Seen::Line { client, record, .. } => (record, Spot::Line(client, record), places.chip),
+            Overlay::Line { client, record, .. } => (record, Spot::Line(client, record), places.chip),
             _ => continue,
         };
-        let is_first = matches!(spot, Spot::Line(Node::Shop, _));
+        let is_first = matches!(spot, Spot::Line(Participant::Shop, _));
         targets.push(SceneTarget {
             label: format!("Follow {}", cast.describe([record])),
             kind: TargetKind::Record { record, area: Area::around(places.point(spot), size), is_first },
@@ -79,18 +79,18 @@ pub(super) fn targets(places: &Places, plan: &Plan, cast: &Cast) -> Vec<SceneTar
 }
 
 /// Returns every network link that would carry traffic if the broker at one end were the leader.
-pub(super) fn links(cast: &Cast) -> Vec<Link> {
-    let brokers = || cast.replicas.iter().copied().map(Node::Broker);
-    let nodes = [Node::Shop].into_iter().chain((0..cast.readers.len()).map(Node::Reader)).chain(brokers());
-    nodes.flat_map(|one| brokers().filter(move |other| one < *other).map(move |other| Link(one, other))).collect()
+pub(super) fn links(cast: &SceneCast) -> Vec<LinkEnds> {
+    let brokers = || cast.replicas.iter().copied().map(Participant::Broker);
+    let nodes = [Participant::Shop].into_iter().chain((0..cast.readers.len()).map(Participant::Reader)).chain(brokers());
+    nodes.flat_map(|one| brokers().filter(move |other| one < *other).map(move |other| LinkEnds(one, other))).collect()
 }
 
 /// Describes the brokers at the given time, for example `b1 is the leader and has Alice’s order. b2 has Alice’s order.`
-pub(super) fn described(plan: &Plan, cast: &Cast, time: i64) -> String {
+pub(super) fn described(plan: &Schedule, cast: &SceneCast, time: i64) -> String {
     let machine = |broker: usize| {
-        let node = Node::Broker(broker);
-        let has = |slot| match plan.seen(Subject::Slot(broker, slot), time) {
-            Some(Seen::Record { record, .. }) => Some(*record),
+        let node = Participant::Broker(broker);
+        let has = |slot| match plan.seen(OverlaySlot::Slot(broker, slot), time) {
+            Some(Overlay::Record { record, .. }) => Some(*record),
             _ => None,
         };
         let records: Vec<usize> = (0..cast.offsets.len()).filter_map(has).collect();

@@ -7,7 +7,7 @@ use tribunal_console::markup;
 
 /// The role of a token. `book.css` has a light and a dark color for each role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Role {
+enum TokenKind {
     Comment,
     String,
     Number,
@@ -18,7 +18,7 @@ enum Role {
     Call,
 }
 
-impl Role {
+impl TokenKind {
     fn class(self) -> &'static str {
         match self {
             Self::Comment => "comment",
@@ -122,11 +122,11 @@ pub(super) fn html(label: &str, code: &str) -> String {
 
 impl Syntax {
     /// Returns the length in bytes and the role of the token at the start of `rest`, which follows `before`.
-    fn token(&self, before: &str, rest: &str) -> (usize, Option<Role>) {
+    fn token(&self, before: &str, rest: &str) -> (usize, Option<TokenKind>) {
         // A `#` inside a word, as in a URL, does not start a comment.
         let is_inside_word = rest.starts_with('#') && before.ends_with(|letter: char| !letter.is_whitespace());
         if let Some((open, close)) = self.comments.iter().find(|(open, _)| rest.starts_with(open) && !is_inside_word) {
-            return (delimited(rest, open, close, false).unwrap_or(rest.len()), Some(Role::Comment));
+            return (delimited(rest, open, close, false).unwrap_or(rest.len()), Some(TokenKind::Comment));
         }
         let is_key = |length: usize| match self.family {
             Family::Settings(mark) => {
@@ -137,11 +137,11 @@ impl Syntax {
             _ => false,
         };
         if let Some(length) = self.strings.iter().find_map(|(open, close, escapes)| delimited(rest, open, close, *escapes)) {
-            return (length, Some(if is_key(length) { Role::Name } else { Role::String }));
+            return (length, Some(if is_key(length) { TokenKind::Name } else { TokenKind::String }));
         }
         match rest.find(|letter| !self.is_in_word(letter)).unwrap_or(rest.len()) {
             0 => (rest.chars().next().map_or(0, char::len_utf8), None),
-            length if is_key(length) => (length, Some(Role::Name)),
+            length if is_key(length) => (length, Some(TokenKind::Name)),
             length => {
                 let (word, after) = rest.split_at(length);
                 (length, self.role_of_word(before, word, after))
@@ -158,23 +158,23 @@ impl Syntax {
         letter.is_alphanumeric() || punctuation.contains(letter)
     }
 
-    fn role_of_word(&self, before: &str, word: &str, after: &str) -> Option<Role> {
+    fn role_of_word(&self, before: &str, word: &str, after: &str) -> Option<TokenKind> {
         if self.keywords.split(' ').any(|keyword| keyword == word) {
-            return Some(Role::Keyword);
+            return Some(TokenKind::Keyword);
         }
         let is_number = word.trim_start_matches('-').starts_with(|letter: char| letter.is_ascii_digit());
         let line = before.rsplit('\n').next().unwrap_or_default().trim();
         match self.family {
-            Family::Program | Family::Settings(_) if is_number => Some(Role::Number),
-            Family::Program if word.starts_with(char::is_uppercase) => Some(Role::Name),
-            Family::Program => (after.starts_with('(') || after.starts_with("!(")).then_some(Role::Call),
-            Family::Settings(_) => (matches!(line, "[" | "[[") && after.starts_with(']')).then_some(Role::Keyword),
-            Family::Shell if word.starts_with('-') || before.ends_with('$') => Some(Role::Name),
+            Family::Program | Family::Settings(_) if is_number => Some(TokenKind::Number),
+            Family::Program if word.starts_with(char::is_uppercase) => Some(TokenKind::Name),
+            Family::Program => (after.starts_with('(') || after.starts_with("!(")).then_some(TokenKind::Call),
+            Family::Settings(_) => (matches!(line, "[" | "[[") && after.starts_with(']')).then_some(TokenKind::Keyword),
+            Family::Shell if word.starts_with('-') || before.ends_with('$') => Some(TokenKind::Name),
             Family::Shell => {
                 let is_first = line.is_empty() && !before.trim_end().ends_with('\\');
-                (is_first || line.ends_with(['|', '&', ';'])).then_some(Role::Call)
+                (is_first || line.ends_with(['|', '&', ';'])).then_some(TokenKind::Call)
             }
-            Family::Xml => (line.ends_with('<') || line.ends_with("</")).then_some(Role::Name),
+            Family::Xml => (line.ends_with('<') || line.ends_with("</")).then_some(TokenKind::Name),
         }
     }
 }

@@ -16,7 +16,7 @@ pub(super) const FORM: &str = "<form id=\"search\" role=\"search\" hidden>\
     <p role=\"status\"></p><ol></ol></form>\n";
 
 #[derive(Debug, Default, PartialEq, Eq, Serialize)]
-struct Section {
+struct IndexedSection {
     /// The link to the section, relative to the book's directory.
     link: String,
     page: &'static str,
@@ -26,20 +26,20 @@ struct Section {
 }
 
 pub(super) fn index() -> String {
-    let all: Vec<Section> = PAGES.iter().flat_map(|(name, markdown)| sections(name, markdown)).collect();
+    let all: Vec<IndexedSection> = PAGES.iter().flat_map(|(name, markdown)| sections(name, markdown)).collect();
     format!("window.SECTIONS = {};\n", serde_json::to_string(&all).expect("sections contain only strings"))
 }
 
-fn sections(name: &str, markdown: &str) -> Vec<Section> {
+fn sections(name: &str, markdown: &str) -> Vec<IndexedSection> {
     let page = title_of(name);
     let mut done = Vec::new();
-    let mut open = Section { link: path_of(name), page, ..Section::default() };
+    let mut open = IndexedSection { link: path_of(name), page, ..IndexedSection::default() };
     let (mut is_heading, mut is_block) = (false, false);
     for event in Parser::new_ext(markdown, Options::ENABLE_TABLES) {
         match event {
             // The first heading is the title of the page.
             Event::Start(Tag::Heading { .. }) if !open.text.is_empty() || !open.heading.is_empty() => {
-                done.push(std::mem::replace(&mut open, Section { page, ..Section::default() }));
+                done.push(std::mem::replace(&mut open, IndexedSection { page, ..IndexedSection::default() }));
                 is_heading = true;
             }
             Event::End(TagEnd::Heading(_)) if is_heading => {

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::history::SendHistory;
 use super::sends::Sends;
-use crate::check::transactions::log::Fate;
+use crate::check::transactions::log::TransactionEnd;
 use crate::check::{Account, CheckResult, Checks, Promises, Watched};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
@@ -219,7 +219,7 @@ fn visible(checks: &Checks, partition: TopicPartition, offsets: std::ops::Range<
             let transactions = &ledger.transactions;
             ledger.committed(*offset).is_some()
                 && !transactions.is_hidden(*offset)
-                && transactions.fate(*offset) != Some(Fate::Open)
+                && transactions.fate(*offset) != Some(TransactionEnd::Open)
         })
     };
     (offsets.start.0..offsets.end.0).map(Offset).filter(is_visible)

@@ -2,7 +2,7 @@
 
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
-use crate::check::transactions::log::{EndedTransaction, Fate};
+use crate::check::transactions::log::{EndedTransaction, TransactionEnd};
 use tribunal_model::event::LogFact;
 use tribunal_model::ids::{Offset, TopicPartition};
 
@@ -25,7 +25,7 @@ impl SharedState {
     /// Handles transactions that ended in the log of the process that emitted the current event.
     pub(super) fn end_transactions(&mut self, checks: &mut Listeners<'_>, partition: TopicPartition, ended: &[EndedTransaction]) {
         for EndedTransaction { is_committed, batches } in ended {
-            let fate = if *is_committed { Fate::Committed } else { Fate::Aborted };
+            let fate = if *is_committed { TransactionEnd::Committed } else { TransactionEnd::Aborted };
             let Some(ledger) = self.ledger.partition(partition) else { return };
             let copy = ledger.copy(checks.event.process);
             let mut records = Vec::new();

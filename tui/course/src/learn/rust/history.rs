@@ -38,7 +38,7 @@ impl History {
 }
 
 /// Identifies a history by its partition and, optionally, a consumer group or an application.
-type Key = (TopicPartition, Option<Arc<String>>);
+type HistoryKey = (TopicPartition, Option<Arc<String>>);
 /// An event's tokens in the harness encoding, and its offset.
 type Word = (String, Offset);
 
@@ -58,7 +58,7 @@ pub(super) fn histories(function: &str, trace: &Trace) -> Vec<History> {
     let names = trace.names();
     let is_internal =
         |partition: TopicPartition| names.partition(partition).starts_with("__") || partition == TopicPartition::METADATA;
-    let mut histories: BTreeMap<Key, History> = BTreeMap::new();
+    let mut histories: BTreeMap<HistoryKey, History> = BTreeMap::new();
     let mut known = KnownHistory::default();
     for event in &trace.events {
         let found = match function {
@@ -76,7 +76,7 @@ pub(super) fn histories(function: &str, trace: &Trace) -> Vec<History> {
 }
 
 /// Encodes an event as the harness's `LogEvent`.
-fn of_log(event: &Event) -> Option<(Key, Vec<Word>)> {
+fn of_log(event: &Event) -> Option<(HistoryKey, Vec<Word>)> {
     let (partition, words, offsets) = match &event.fact {
         Fact::Log(LogFact::RecordsAppended { partition, batch }) => (partition, "0".to_owned(), batch.base..=batch.last),
         Fact::Client(ClientFact::SendAcknowledged { partition, acks, offset: Some(offset), .. }) => {
@@ -94,7 +94,7 @@ fn of_log(event: &Event) -> Option<(Key, Vec<Word>)> {
 }
 
 /// Encodes an event as the harness's `GroupEvent`.
-fn of_group(event: &Event, known: &mut KnownHistory) -> Option<(Key, Vec<Word>)> {
+fn of_group(event: &Event, known: &mut KnownHistory) -> Option<(HistoryKey, Vec<Word>)> {
     let of_member = |partition: &TopicPartition, word: &str, offset: &Offset| {
         let group = known.groups.get(&event.process)?;
         Some(((*partition, Some(group.clone())), vec![(word.to_owned(), *offset)]))
@@ -115,7 +115,7 @@ fn of_group(event: &Event, known: &mut KnownHistory) -> Option<(Key, Vec<Word>)>
 
 /// Encodes an event as the harness's `SendEvent`. If several applications send the same record, the record is attributed to the
 /// first application.
-fn of_application(event: &Event, known: &mut KnownHistory, name: impl Fn(ProcessId) -> String) -> Option<(Key, Vec<Word>)> {
+fn of_application(event: &Event, known: &mut KnownHistory, name: impl Fn(ProcessId) -> String) -> Option<(HistoryKey, Vec<Word>)> {
     match &event.fact {
         Fact::Client(ClientFact::SendInvoked { partition, record, .. }) => {
             let next = known.sent.len();

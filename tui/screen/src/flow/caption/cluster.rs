@@ -4,12 +4,12 @@ use tribunal::event::{ControllerFact, CrashKind, DiskFault, Event, Fact, FaultFa
 use tribunal::ids::{BrokerSet, ProcessId};
 use tribunal::trace::view::{PartitionView, ProcessView};
 
-use super::{Narrator, distinct, grouped, sentences};
+use super::{CaptionWriter, distinct, grouped, sentences};
 use crate::flow::StepKind;
-use crate::flow::history::FaultEffect;
+use crate::flow::history::FaultScope;
 use crate::flow::words::{span, verb};
 
-impl Narrator<'_> {
+impl CaptionWriter<'_> {
     pub(super) fn of_cluster(&self) -> Option<String> {
         let first = self.parts.first()?;
         match (self.step.kind, &first.fact) {
@@ -52,7 +52,7 @@ impl Narrator<'_> {
         let Fact::Fault(FaultFact::FaultStruck { fault, .. } | FaultFact::FaultHealed { fault, .. }) = &event.fact else {
             return None;
         };
-        let FaultEffect { cut, lossy, slow, delay, disk } = self.flow.history.faults.get(fault)?;
+        let FaultScope { cut, lossy, slow, delay, disk } = self.flow.history.faults.get(fault)?;
         let is_over = self.step.kind == StepKind::Heal;
         let ends = |links: &std::collections::BTreeSet<(ProcessId, ProcessId)>| {
             // A failure in both directions lists every link twice, so its sides follow from any one link.

@@ -3,12 +3,12 @@
 use tribunal::event::{ClientFact, Event, Fact, GroupFact, GroupId, LeaveReason, PositionReason, counted};
 use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
 
-use super::{Narrator, distinct, grouped, sentences};
+use super::{CaptionWriter, distinct, grouped, sentences};
 use crate::flow::StepKind;
 use crate::flow::history::Remark;
 use crate::flow::words::{offsets, some, verb};
 
-impl Narrator<'_> {
+impl CaptionWriter<'_> {
     pub(super) fn of_groups(&self) -> Option<String> {
         let first = self.parts.first()?;
         match (self.step.kind, &first.fact) {

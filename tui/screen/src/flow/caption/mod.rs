@@ -24,7 +24,7 @@ const EVENTS_MAX: usize = 256;
 /// The maximum number of characters of a key or a value.
 const QUOTED_MAX: usize = 24;
 
-struct Narrator<'a> {
+struct CaptionWriter<'a> {
     flow: &'a Flow,
     events: &'a [Event],
     view: &'a View,
@@ -39,7 +39,7 @@ pub(super) fn caption(flow: &Flow, events: &[Event], view: &View, index: usize) 
         return one_line(text.as_str()).into_owned();
     }
     let parts = step.events.iter().take(EVENTS_MAX).filter_map(|step| event_at(events, *step)).collect();
-    let narrator = Narrator { flow, events, view, step, parts };
+    let narrator = CaptionWriter { flow, events, view, step, parts };
     let text = match step.kind {
         StepKind::Opening => Some(narrator.opening()),
         StepKind::Result => Some(narrator.result()),
@@ -82,7 +82,7 @@ fn sentences(all: Vec<String>) -> String {
     }
 }
 
-impl Narrator<'_> {
+impl CaptionWriter<'_> {
     fn name(&self, process: ProcessId) -> String {
         self.flow.names.process(process).into_owned()
     }
@@ -190,7 +190,7 @@ impl Narrator<'_> {
         if let Some((waited, name)) = waits.max() {
             text += &format!(" {name} has waited {} for an acknowledgment.", super::words::span(waited));
         } else if !self.flow.regions.is_empty() {
-            let latency = |producer: &super::cast::Producer| {
+            let latency = |producer: &super::cast::FlowProducer| {
                 let sending = history.sending.get(&producer.process)?;
                 let now =
                     sending.at(to).filter(|now| sending.at(from).is_none_or(|before| before.acknowledged < now.acknowledged))?;

@@ -5,7 +5,7 @@ use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
 use tribunal::time::{Duration, Timestamp};
 use tribunal::trace::view::PartitionView;
 
-use super::{Narrator, distinct, grouped, sentences};
+use super::{CaptionWriter, distinct, grouped, sentences};
 use crate::flow::StepKind;
 use crate::flow::history::{Remark, SLOW};
 use crate::flow::words::{clock, clock_error, offsets, skew, span, verb};
@@ -13,7 +13,7 @@ use crate::flow::words::{clock, clock_error, offsets, skew, span, verb};
 /// A record's partition, `acks` setting, offset and digest.
 type Acknowledged = (TopicPartition, Acks, Option<Offset>, Digest);
 
-impl Narrator<'_> {
+impl CaptionWriter<'_> {
     pub(super) fn of_records(&self) -> Option<String> {
         let first = self.parts.first()?;
         match (self.step.kind, &first.fact) {

@@ -9,8 +9,8 @@ use tribunal::trace::view::{ProcessState, TransactionOutcome, TransactionRole};
 use super::legend::Symbol;
 use super::logs::Shown;
 use super::servers::outage;
-use super::{Painter, Route};
-use crate::flow::cast::{Producer, Reader, columns};
+use super::{Painter, RecordRoute};
+use crate::flow::cast::{FlowProducer, Subscriber, columns};
 use crate::flow::frame::{CardKind, Marker, Tone};
 use crate::flow::history::SLOW;
 use crate::flow::layout::{Block, Layout, ReaderPlace};
@@ -18,7 +18,7 @@ use crate::flow::scale::Cells;
 use crate::flow::words::{fitting, span, tenths, width};
 
 /// The client that consumes a partition for a reader, and what it is doing.
-struct Owner {
+struct PartitionOwner {
     name: String,
     process: Option<ProcessId>,
     /// A description of the client's state in several lengths, or nothing if it is consuming.
@@ -32,7 +32,7 @@ impl Painter<'_> {
         if layout.producer_width > 0 {
             self.text((1, y), if layout.producers.len() == 1 { "Producer" } else { "Producers" }, Tone::Dim);
         }
-        let readers: Vec<&Reader> =
+        let readers: Vec<&Subscriber> =
             layout.readers.iter().filter_map(|it| self.flow.cast.readers.get(*it)).filter(|_| with_readers).collect();
         if readers.len() > 1 && !layout.is_table {
             self.text((layout.reader_x, y), "Consumers", Tone::Dim);
@@ -94,23 +94,28 @@ impl Painter<'_> {
         }
     }
 
-    fn write_arrow(&mut self, layout: &Layout, (producer, block): (&Producer, &Block), [start, corner]: [(i32, i32); 2]) {
+    fn write_arrow(&mut self, layout: &Layout, (producer, block): (&FlowProducer, &Block), [start, corner]: [(i32, i32); 2]) {
         let Some(lane) = self.flow.cast.lanes.get(block.lane) else { return };
         let Some(partition) = self.view.partition(lane.id).filter(|it| it.committed.is_some() && !it.is_deleted) else { return };
         // A producer with outdated metadata still writes to a leader that has been replaced.
         let is_mine =
-            |transfer: &&super::Transfer| (transfer.partition, transfer.route) == (lane.id, Route::Write(producer.process));
+            |transfer: &&super::Transfer| (transfer.partition, transfer.route) == (lane.id, RecordRoute::Write(producer.process));
         let written = self.transfers.iter().filter(is_mine).find_map(|transfer| transfer.broker);
         let Some(leader) = written.or(partition.leader_id()) else { return };
         let row = lane.brokers.iter().position(|broker| *broker == leader).filter(|_| block.is_expanded).unwrap_or(0);
         let Some(y) = block.logs.get(row).copied() else { return };
         let path = vec![start, corner, (corner.0, y), (layout.label_x - 2, y)];
         let ends = Some([producer.process, ProcessId::Broker(leader)]);
-        self.arrow((lane.id, Route::Write(producer.process)), path, ends, (corner.0 + (start.0 - corner.0).signum(), corner.1));
+        self.arrow(
+            (lane.id, RecordRoute::Write(producer.process)),
+            path,
+            ends,
+            (corner.0 + (start.0 - corner.0).signum(), corner.1),
+        );
     }
 
     /// Describes the state of a producer's sends.
-    fn sending(&self, producer: &Producer) -> (String, Tone) {
+    fn sending(&self, producer: &FlowProducer) -> (String, Tone) {
         let sending = self.flow.history.sending.get(&producer.process).and_then(|it| it.at(self.step)).copied().unwrap_or_default();
         let waited = sending.waits_since.map(|since| self.view.at().since(since));
         match (self.trouble(producer.process), waited) {
@@ -166,16 +171,16 @@ impl Painter<'_> {
             let (x, tip) = if is_below { (layout.columns - 1, end + 1) } else { (layout.reader_x - 3, at.0 - 2) };
             let path = vec![(after.min(x), shown.y), (x, shown.y), (x, at.1), (tip, at.1)];
             let ends = owner.process.zip(shown.partition.leader_id()).map(|(client, leader)| [ProcessId::Broker(leader), client]);
-            self.arrow((shown.lane.id, Route::Read(place.reader)), path, ends, (x, at.1));
+            self.arrow((shown.lane.id, RecordRoute::Read(place.reader)), path, ends, (x, at.1));
         }
     }
 
-    fn owner(&self, reader: &Reader, track: (usize, usize), shown: &Shown<'_>) -> Owner {
+    fn owner(&self, reader: &Subscriber, track: (usize, usize), shown: &Shown<'_>) -> PartitionOwner {
         let status = |word: Option<&str>| word.map(str::to_owned).into_iter().collect::<Vec<_>>();
         let client = |process: ProcessId| {
             let is_paused = shown.partition.reader(process).is_some_and(|reader| reader.is_paused);
             let word = self.trouble(process).or(is_paused.then_some("paused"));
-            Owner {
+            PartitionOwner {
                 name: self.name(process),
                 process: Some(process),
                 status: status(word),
@@ -183,22 +188,22 @@ impl Painter<'_> {
             }
         };
         let waiting =
-            |name: &str, word| Owner { name: name.to_owned(), process: None, status: status(Some(word)), tone: Tone::Dim };
+            |name: &str, word| PartitionOwner { name: name.to_owned(), process: None, status: status(Some(word)), tone: Tone::Dim };
         let Some(id) = reader.group() else {
             let has_started = self.flow.history.tracks.get(&track).is_some_and(|track| track.position.at(self.step).is_some());
             return match reader.members.first() {
                 _ if !has_started => {
-                    Owner { status: vec!["not started".to_owned(), "waiting".to_owned()], ..waiting(&reader.name, "") }
+                    PartitionOwner { status: vec!["not started".to_owned(), "waiting".to_owned()], ..waiting(&reader.name, "") }
                 }
                 Some(process) => client(*process),
-                None => Owner { name: reader.name.clone(), process: None, status: Vec::new(), tone: Tone::Plain },
+                None => PartitionOwner { name: reader.name.clone(), process: None, status: Vec::new(), tone: Tone::Plain },
             };
         };
         let group = self.view.group(id);
         if reader.members.is_empty() {
             let member = group.and_then(|group| group.target_of(shown.lane.id));
             let name = member.map(|member| self.flow.cast.clients.get(&member.member).unwrap_or(&member.member));
-            let owner = |name: &str| Owner { name: name.to_owned(), process: None, status: Vec::new(), tone: Tone::Plain };
+            let owner = |name: &str| PartitionOwner { name: name.to_owned(), process: None, status: Vec::new(), tone: Tone::Plain };
             return name.map_or_else(|| waiting("", "no owner"), |name| owner(&tribunal::event::keys::one_line(name.as_str())));
         }
         let holdings =
@@ -210,7 +215,7 @@ impl Painter<'_> {
             (None, Some(_)) => {
                 let idle = recent().filter_map(|holding| holding.end).max().map_or(Duration::ZERO, |end| self.view.at().since(end));
                 let long = (idle.as_millis() >= 100).then(|| format!("no owner {}", tenths(idle)));
-                Owner {
+                PartitionOwner {
                     name: String::new(),
                     process: None,
                     status: long.into_iter().chain(["no owner".to_owned()]).collect(),

@@ -8,11 +8,11 @@ use tribunal::trace::view::{Cell, LogTransactions, PartitionView, ReplicaView, R
 
 use super::legend::Symbol;
 use super::servers::outage;
-use super::{Link, Painter, Route};
+use super::{LinkState, Painter, RecordRoute};
 use crate::flow::cast::{Lane, label};
 use crate::flow::frame::{CardKind, Fill, Marker, RecordState, Shape, Target, Tone};
 use crate::flow::layout::{Block, Layout};
-use crate::flow::scale::{Cells, Detail, Scale, Slot};
+use crate::flow::scale::{Cells, Detail, RecordColumns, Scale};
 use crate::flow::words::{clock, fitting, some, tenths, wall_clock, width};
 
 /// The maximum number of lost records that are drawn or named for one partition.
@@ -182,7 +182,7 @@ impl<'a> Painter<'a> {
             None if partition.leader_id() == Some(log.broker) => ("leader", Tone::Leader),
             None if log.leads() => ("old leader", Tone::Bad),
             None if !partition.is_in_sync(log.broker) => ("out of sync", Tone::Bad),
-            None if leader.is_some_and(|leader| self.link(process, leader) == Link::Slow) => ("slow link", Tone::Bad),
+            None if leader.is_some_and(|leader| self.link(process, leader) == LinkState::Slow) => ("slow link", Tone::Bad),
             None => ("follower", Tone::Dim),
         };
         let region = self.flow.regions.iter().find(|region| !layout.is_narrow && region.machines.contains(&process));
@@ -195,7 +195,7 @@ impl<'a> Painter<'a> {
         if let Some(leader) = leader.filter(|_| is_assigned) {
             let (x, from) = (layout.log_x - 2, shown.y);
             let path = vec![(x + 1, from), (x, from), (x, y), (x + 1, y)];
-            self.arrow((shown.lane.id, Route::Replicate(log.broker)), path, Some([leader, process]), (x, y));
+            self.arrow((shown.lane.id, RecordRoute::Replicate(log.broker)), path, Some([leader, process]), (x, y));
         }
     }
 
@@ -271,7 +271,7 @@ impl<'a> Painter<'a> {
         &mut self,
         layout: &Layout,
         (shown, log, transactions): (&Shown<'_>, &ReplicaView, Option<&LogTransactions>),
-        (slot, y): (Slot, i32),
+        (slot, y): (RecordColumns, i32),
         cell: &Cell<'_>,
     ) {
         let (history, id) = (&self.flow.history, shown.lane.id);
@@ -319,7 +319,7 @@ impl<'a> Painter<'a> {
     }
 
     /// Draws an offset at which a replica has no record.
-    fn gap(&mut self, layout: &Layout, (shown, log): (&Shown<'_>, &ReplicaView), (slot, y): (Slot, i32)) {
+    fn gap(&mut self, layout: &Layout, (shown, log): (&Shown<'_>, &ReplicaView), (slot, y): (RecordColumns, i32)) {
         let is_main = log.broker == shown.main.broker;
         if let Some((_, digest)) = shown.lost.iter().find(|(offset, _)| *offset == slot.offset).filter(|_| is_main && log.is_up) {
             let key = self.flow.history.sent.get(digest).and_then(|sent| sent.record.key.as_ref());
@@ -369,7 +369,7 @@ impl<'a> Painter<'a> {
     }
 
     /// Draws a record's value or timestamp below its cell.
-    fn detail(&mut self, layout: &Layout, log: &ReplicaView, (slot, y): (Slot, i32)) {
+    fn detail(&mut self, layout: &Layout, log: &ReplicaView, (slot, y): (RecordColumns, i32)) {
         let Some(cell) = log.cell(slot.offset) else { return };
         let text = match (layout.detail, self.flow.history.sent.get(&cell.digest)) {
             (Detail::Values, _) if cell.is_tombstone => {

@@ -28,7 +28,7 @@ const MOVES_MAX: usize = 6;
 
 /// The arrow along which a record travels. The partition is given separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Route {
+enum RecordRoute {
     Write(ProcessId),
     Replicate(BrokerId),
     /// The arrow to the reader with this index.
@@ -39,7 +39,7 @@ enum Route {
 #[derive(Clone, Copy, Debug)]
 struct Transfer {
     partition: TopicPartition,
-    route: Route,
+    route: RecordRoute,
     /// The record's offset, or `None` if the record has not reached a log.
     offset: Option<Offset>,
     digest: Option<Digest>,
@@ -52,7 +52,7 @@ struct Transfer {
 
 /// The state of a network link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Link {
+enum LinkState {
     Fine,
     Slow,
     Failed,
@@ -70,7 +70,7 @@ struct Painter<'a> {
     symbols: BTreeSet<Symbol>,
     transfers: Vec<Transfer>,
     /// The paths of the arrows along which records travel.
-    paths: BTreeMap<(TopicPartition, Route), Vec<GridPoint>>,
+    paths: BTreeMap<(TopicPartition, RecordRoute), Vec<GridPoint>>,
     /// The cell of each record that travels, by the index of its transfer.
     cells: BTreeMap<usize, GridPoint>,
 }
@@ -116,8 +116,8 @@ fn transfers(flow: &Flow, events: &[Event], current: &FlowStep) -> Vec<Transfer>
             (_, Fact::Client(ClientFact::SendAcknowledged { by, .. })) => *by,
             _ => None,
         };
-        let (write, read) = (Route::Write(event.process), flow.cast.reader_of(event).map(Route::Read));
-        let mut add = |partition: &TopicPartition, route: Option<Route>, offset, digest| {
+        let (write, read) = (RecordRoute::Write(event.process), flow.cast.reader_of(event).map(RecordRoute::Read));
+        let mut add = |partition: &TopicPartition, route: Option<RecordRoute>, offset, digest| {
             let (process, is_acknowledgment) = (event.process, current.kind == StepKind::Acknowledge);
             all.extend(route.map(|route| Transfer {
                 partition: *partition,
@@ -132,13 +132,15 @@ fn transfers(flow: &Flow, events: &[Event], current: &FlowStep) -> Vec<Transfer>
         match &event.fact {
             Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
                 for record in batch.records.iter().take(CURRENT_MAX) {
-                    let producer = flow.history.writers.get(&event.step).copied().map(Route::Write);
+                    let producer = flow.history.writers.get(&event.step).copied().map(RecordRoute::Write);
                     add(partition, producer, Some(record.offset), Some(record.digest));
                 }
             }
             Fact::Log(LogFact::RecordsReplicated { partition, batch, .. }) => {
                 let records = batch.records.iter().take(CURRENT_MAX);
-                records.for_each(|record| add(partition, broker.map(Route::Replicate), Some(record.offset), Some(record.digest)));
+                records.for_each(|record| {
+                    add(partition, broker.map(RecordRoute::Replicate), Some(record.offset), Some(record.digest))
+                });
             }
             Fact::Client(ClientFact::SendInvoked { partition, record, .. }) => {
                 add(partition, Some(write), None, Some(record.digest));
@@ -212,12 +214,12 @@ impl Painter<'_> {
     }
 
     /// Returns the worse state of the two directions of a link.
-    fn link(&self, one: ProcessId, other: ProcessId) -> Link {
+    fn link(&self, one: ProcessId, other: ProcessId) -> LinkState {
         let effects = || self.view.faults().iter().filter_map(|fault| self.flow.history.faults.get(fault));
         let direction = |link: (ProcessId, ProcessId)| match () {
-            () if self.view.is_cut(link.0, link.1) || effects().any(|effect| effect.lossy.contains(&link)) => Link::Failed,
-            () if effects().any(|effect| effect.slow.contains(&link)) => Link::Slow,
-            () => Link::Fine,
+            () if self.view.is_cut(link.0, link.1) || effects().any(|effect| effect.lossy.contains(&link)) => LinkState::Failed,
+            () if effects().any(|effect| effect.slow.contains(&link)) => LinkState::Slow,
+            () => LinkState::Fine,
         };
         direction((one, other)).max(direction((other, one)))
     }
@@ -226,7 +228,7 @@ impl Painter<'_> {
     /// drawn at `failure`.
     fn arrow(
         &mut self,
-        route: (TopicPartition, Route),
+        route: (TopicPartition, RecordRoute),
         mut path: Vec<GridPoint>,
         ends: Option<[ProcessId; 2]>,
         failure: GridPoint,
@@ -239,11 +241,11 @@ impl Painter<'_> {
         let is_active = self.transfers.iter().any(|it| (it.partition, it.route) == route && is_end(it.process));
         let state = match link {
             _ if is_active => ArrowState::Active,
-            Some(Link::Fine) if is_up => ArrowState::Idle,
+            Some(LinkState::Fine) if is_up => ArrowState::Idle,
             _ => ArrowState::Broken,
         };
         match (link, ends) {
-            (Some(Link::Failed), _) => self.marker(failure, Marker::FailedLink),
+            (Some(LinkState::Failed), _) => self.marker(failure, Marker::FailedLink),
             (_, Some(ends)) if is_up => self.frame.targets.push(Target::Link { ends, path: path.clone() }),
             _ => {}
         }
@@ -261,7 +263,7 @@ impl Painter<'_> {
         let travel = |(index, transfer): (usize, &Transfer)| {
             let mut path = self.paths.get(&(transfer.partition, transfer.route))?.clone();
             match (self.cells.get(&index), transfer.route) {
-                (Some(cell), Route::Read(_)) => path.insert(0, *cell),
+                (Some(cell), RecordRoute::Read(_)) => path.insert(0, *cell),
                 (Some(cell), _) => path.push(*cell),
                 (None, _) => {}
             }

@@ -7,7 +7,7 @@ use tribunal::time::{Duration, Instant};
 use tribunal::trace::view::{GroupView, OwnedView};
 
 use super::Painter;
-use crate::flow::cast::{Reader, columns, label};
+use crate::flow::cast::{Subscriber, columns, label};
 use crate::flow::frame::{Shape, Tone};
 use crate::flow::layout::Layout;
 use crate::flow::words::{fitting, verb, width};
@@ -67,7 +67,7 @@ impl Painter<'_> {
         }
     }
 
-    fn group(&mut self, layout: &Layout, (index, reader): (usize, &Reader), (x, y, rows): (i32, i32, i32)) {
+    fn group(&mut self, layout: &Layout, (index, reader): (usize, &Subscriber), (x, y, rows): (i32, i32, i32)) {
         let Some(group) = reader.group().and_then(|id| self.view.group(id)) else { return };
         let is_rebalancing = !matches!(group.state, None | Some(GroupState::Stable | GroupState::Empty | GroupState::Dead));
         let is_released = |owned: &std::sync::Arc<OwnedView>| owned.holdings.iter().rev().take(8).all(|it| it.end.is_some());
@@ -115,7 +115,7 @@ impl Painter<'_> {
     }
 
     /// Returns the name and state of each member, or `None` for a consumer that has not started yet.
-    fn members(&self, reader: &Reader, group: &GroupView, is_rebalancing: bool) -> Vec<Option<(String, Vec<String>, Tone)>> {
+    fn members(&self, reader: &Subscriber, group: &GroupView, is_rebalancing: bool) -> Vec<Option<(String, Vec<String>, Tone)>> {
         let owning = |owned: &[TopicPartition]| {
             let indexes: Vec<String> = owned.iter().take(64).map(|it| it.partition.to_string()).collect();
             let is_one_topic = owned.windows(2).all(|pair| pair.first().map(|it| it.topic) == pair.last().map(|it| it.topic));
@@ -159,7 +159,7 @@ impl Painter<'_> {
         reader.members.iter().map(member).collect()
     }
 
-    fn backlog(&mut self, layout: &Layout, (index, reader): (usize, &Reader), (x, y, rows): (i32, i32, i32)) {
+    fn backlog(&mut self, layout: &Layout, (index, reader): (usize, &Subscriber), (x, y, rows): (i32, i32, i32)) {
         let (history, cast) = (&self.flow.history, &self.flow.cast);
         let Some(totals) = history.consumption.get(index) else { return };
         let lag = history.total_lag(cast, self.view, index, self.step);

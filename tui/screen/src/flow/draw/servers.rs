@@ -21,7 +21,7 @@ const FETCHES: usize = 15;
 const REGIONS_MAX: usize = 4;
 
 /// A heading and the servers that are listed after it.
-struct Section<'a> {
+struct ServerGroup<'a> {
     name: String,
     servers: Vec<&'a ProcessView>,
     note: String,
@@ -52,13 +52,13 @@ impl<'a> Painter<'a> {
         y.max(1)
     }
 
-    fn sections(&self) -> Vec<Section<'a>> {
+    fn sections(&self) -> Vec<ServerGroup<'a>> {
         let (flow, all) = (self.flow, self.view.processes());
         let servers = |is_meant: &dyn Fn(ProcessId) -> bool| all.iter().filter(|it| is_meant(it.process)).collect::<Vec<_>>();
         let is_broker = |process| matches!(process, ProcessId::Broker(_));
         let is_controller = |process| matches!(process, ProcessId::Controller(_));
         if (1..=REGIONS_MAX).contains(&flow.regions.len()) {
-            let section = |region: &tribunal::scenario::Region| Section {
+            let section = |region: &tribunal::scenario::Region| ServerGroup {
                 name: region.name.clone(),
                 servers: servers(&|process| (is_broker(process) || is_controller(process)) && region.machines.contains(&process)),
                 note: region
@@ -69,15 +69,15 @@ impl<'a> Painter<'a> {
             };
             return flow.regions.iter().map(section).collect();
         }
-        let mut sections = vec![Section { name: "Brokers".to_owned(), servers: servers(&is_broker), note: String::new() }];
+        let mut sections = vec![ServerGroup { name: "Brokers".to_owned(), servers: servers(&is_broker), note: String::new() }];
         if flow.history.has_controller_faults {
-            sections.push(Section { name: "Controllers".to_owned(), servers: servers(&is_controller), note: String::new() });
+            sections.push(ServerGroup { name: "Controllers".to_owned(), servers: servers(&is_controller), note: String::new() });
         }
         sections
     }
 
     /// Draws the servers of a section, and returns the number of rows used.
-    fn section(&mut self, section: &Section<'_>, (x, y): (i32, i32)) -> i32 {
+    fn section(&mut self, section: &ServerGroup<'_>, (x, y): (i32, i32)) -> i32 {
         let history = &self.flow.history;
         let is_narrow = self.options.columns < 64;
         let has_brokers = section.servers.iter().any(|it| matches!(it.process, ProcessId::Broker(_)));

@@ -7,10 +7,10 @@ use tribunal::event::{
 use tribunal::ids::{Digest, ProcessId, Step, TopicPartition};
 use tribunal::scenario::Layer;
 
-use super::{FlowStep, Source, StepKind};
+use super::{FlowStep, StepInputs, StepKind};
 use crate::flow::history::SLOW;
 
-impl Source<'_> {
+impl StepInputs<'_> {
     /// Returns the step that an event would form on its own, or `None` if the event is routine or concerns nothing that is shown.
     pub(super) fn classify(&self, event: &Event) -> Option<FlowStep> {
         let (kind, partition) = match &event.fact {

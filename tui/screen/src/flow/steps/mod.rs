@@ -15,7 +15,7 @@ use tribunal::scenario::Layer;
 use tribunal::time::{Duration, Instant};
 
 use super::cast::Cast;
-use super::focus::Script;
+use super::focus::LessonScript;
 use super::history::{History, Remark};
 
 /// The number of records above which steps summarize the traffic.
@@ -242,18 +242,18 @@ impl FlowStep {
 }
 
 /// The inputs from which the steps are chosen.
-pub(super) struct Source<'a> {
+pub(super) struct StepInputs<'a> {
     pub events: &'a [Event],
     pub cast: &'a Cast,
     pub history: &'a History,
-    pub script: &'a Script,
+    pub script: &'a LessonScript,
     /// The steps at which a check is violated.
     pub violations: &'a [Step],
     /// The maximum number of steps, if any.
     pub budget: Option<usize>,
 }
 
-impl Source<'_> {
+impl StepInputs<'_> {
     pub fn is_light(&self) -> bool {
         let shown = self.cast.lanes.iter().enumerate().filter(|(index, _)| self.script.ever_shows(self.cast, *index));
         shown.map(|(_, lane)| lane.records).sum::<u64>() <= LIGHT_RECORDS

@@ -13,7 +13,7 @@ use crate::screen::theme;
 
 /// The value in a member's state column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum MemberState {
+enum StateLabel {
     Stable,
     Joining,
     Rejoining,
@@ -36,7 +36,7 @@ enum MemberState {
     DownNotRemoved,
 }
 
-impl MemberState {
+impl StateLabel {
     fn label(self) -> &'static str {
         match self {
             Self::Stable => "stable",
@@ -78,18 +78,18 @@ pub(super) struct MemberRow {
     epoch: (String, Style),
     current: String,
     target: String,
-    state: MemberState,
+    state: StateLabel,
 }
 
 impl MemberRow {
     /// Returns whether the consumer's state is normal for a member of a stable group.
     pub(super) fn is_as_planned(&self) -> bool {
-        use MemberState::{Behind, Rejoining, Revoking, Syncing, Waiting};
+        use StateLabel::{Behind, Rejoining, Revoking, Syncing, Waiting};
         self.is_quiet() || matches!(self.state, Revoking | Waiting | Behind | Syncing | Rejoining)
     }
 
     fn is_quiet(&self) -> bool {
-        use MemberState::{External, NotMember, NotStarted, ShutDown, Stable};
+        use StateLabel::{External, NotMember, NotStarted, ShutDown, Stable};
         matches!(self.state, Stable | External | NotMember | NotStarted | ShutDown)
     }
 }
@@ -172,7 +172,7 @@ fn member_row(ctx: &GroupContext<'_>, member: &MemberView) -> MemberRow {
             epoch: (ctx.group.epoch.to_string(), theme::text()),
             current: assigned.clone(),
             target: assigned,
-            state: MemberState::External,
+            state: StateLabel::External,
         };
     }
     MemberRow {
@@ -181,7 +181,7 @@ fn member_row(ctx: &GroupContext<'_>, member: &MemberView) -> MemberRow {
         epoch: ("—".to_owned(), theme::dim()),
         current: "—".to_owned(),
         target: partitions_words(&member.target, names),
-        state: MemberState::Orphaned,
+        state: StateLabel::Orphaned,
     }
 }
 
@@ -192,34 +192,34 @@ fn shown_id(id: &str, member: Option<&MemberView>) -> String {
 }
 
 /// Returns the state of a member. If the member is affected by a fault, the fault is reported instead of its rebalance state.
-fn state(ctx: &GroupContext<'_>, view: &View, consumer: &ConsumerView, member: Option<&MemberView>) -> MemberState {
+fn state(ctx: &GroupContext<'_>, view: &View, consumer: &ConsumerView, member: Option<&MemberView>) -> StateLabel {
     let process = view.process(consumer.process).map(|known| known.state).unwrap_or_default();
     match process {
-        ProcessState::Stopped => return MemberState::ShutDown,
-        _ if is_dead(view, consumer.process) && member.is_some() => return MemberState::DownNotRemoved,
-        _ if is_dead(view, consumer.process) => return MemberState::Down,
-        ProcessState::Paused => return MemberState::Paused,
-        ProcessState::NotStarted => return MemberState::NotStarted,
+        ProcessState::Stopped => return StateLabel::ShutDown,
+        _ if is_dead(view, consumer.process) && member.is_some() => return StateLabel::DownNotRemoved,
+        _ if is_dead(view, consumer.process) => return StateLabel::Down,
+        ProcessState::Paused => return StateLabel::Paused,
+        ProcessState::NotStarted => return StateLabel::NotStarted,
         ProcessState::Up | ProcessState::Down(_) | ProcessState::Halted => {}
     }
     if ctx.group.coordinator.is_some_and(|coordinator| is_cut(view, consumer.process, coordinator)) {
-        return MemberState::Unreachable;
+        return StateLabel::Unreachable;
     }
     let Some(member) = member else {
         // The coordinator has removed the member. The consumer learns of its removal from its next heartbeat response.
-        return if consumer.is_in() { MemberState::RemovedUnaware } else { MemberState::NotMember };
+        return if consumer.is_in() { StateLabel::RemovedUnaware } else { StateLabel::NotMember };
     };
     let has_to_revoke = consumer.owns.iter().any(|owned| !member.target.contains(owned));
     let is_waiting = member.target.iter().any(|target| !consumer.owns.contains(target));
     match ctx.group.state {
-        _ if consumer.member.is_none() => MemberState::Joining,
-        Some(GroupState::PreparingRebalance) => MemberState::Rejoining,
-        Some(GroupState::CompletingRebalance) => MemberState::Syncing,
+        _ if consumer.member.is_none() => StateLabel::Joining,
+        Some(GroupState::PreparingRebalance) => StateLabel::Rejoining,
+        Some(GroupState::CompletingRebalance) => StateLabel::Syncing,
         // Check revocation first, because a member receives new partitions only after it has revoked the old ones (KIP-848).
-        _ if has_to_revoke => MemberState::Revoking,
-        _ if is_waiting => MemberState::Waiting,
-        _ if consumer.epoch != ctx.group.epoch => MemberState::Behind,
-        _ => MemberState::Stable,
+        _ if has_to_revoke => StateLabel::Revoking,
+        _ if is_waiting => StateLabel::Waiting,
+        _ if consumer.epoch != ctx.group.epoch => StateLabel::Behind,
+        _ => StateLabel::Stable,
     }
 }
 
@@ -339,8 +339,7 @@ mod tests {
             target: "—".to_owned(),
             state,
         };
-        let rest =
-            [MemberState::Stable, MemberState::Stable, MemberState::Joining, MemberState::Down, MemberState::Joining].map(row);
+        let rest = [StateLabel::Stable, StateLabel::Stable, StateLabel::Joining, StateLabel::Down, StateLabel::Joining].map(row);
         assert_eq!(others(&rest), "+5 members: 2 joining, 1 ✖ down, 2 stable");
     }
 }

@@ -22,7 +22,7 @@ const LABELLED_EPOCH_MAX: u32 = 9;
 
 /// The state of a record, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum State {
+enum RecordState {
     Committed,
     Uncommitted,
     /// A transaction marker.
@@ -166,19 +166,19 @@ fn state_words(ctx: &LaneContext<'_>, replica: &ReplicaView) -> String {
     words
 }
 
-fn state(ctx: &LaneContext<'_>, replica: &ReplicaView, cell: &Cell<'_>) -> State {
+fn state(ctx: &LaneContext<'_>, replica: &ReplicaView, cell: &Cell<'_>) -> RecordState {
     // Check divergence first, because after an unclean election a follower truncates even records below its own high watermark.
     if ctx.partition.is_diverged(replica.broker, cell) {
-        return State::Diverged;
+        return RecordState::Diverged;
     }
     match ctx.transaction_role(replica, cell) {
-        Some(TransactionRole::Marker { is_commit }) => State::Marker { is_commit },
-        Some(TransactionRole::Record(TransactionOutcome::Open)) => State::Undecided,
-        Some(TransactionRole::Record(TransactionOutcome::Aborted)) => State::Aborted,
+        Some(TransactionRole::Marker { is_commit }) => RecordState::Marker { is_commit },
+        Some(TransactionRole::Record(TransactionOutcome::Open)) => RecordState::Undecided,
+        Some(TransactionRole::Record(TransactionOutcome::Aborted)) => RecordState::Aborted,
         Some(TransactionRole::Record(TransactionOutcome::Committed)) | None if cell.offset < replica.high_watermark => {
-            State::Committed
+            RecordState::Committed
         }
-        Some(TransactionRole::Record(TransactionOutcome::Committed)) | None => State::Uncommitted,
+        Some(TransactionRole::Record(TransactionOutcome::Committed)) | None => RecordState::Uncommitted,
     }
 }
 
@@ -208,13 +208,13 @@ pub(super) fn has_diverged(ctx: &LaneContext<'_>) -> bool {
         .any(|replica| replica.cells(scale.from, scale.end).any(|cell| partition.is_diverged(replica.broker, &cell)))
 }
 
-fn style(state: State, epoch: u32) -> Style {
+fn style(state: RecordState, epoch: u32) -> Style {
     match state {
-        State::Committed => Style::new().fg(theme::INK).bg(theme::epoch(epoch)),
-        State::Uncommitted | State::Undecided => Style::new().fg(theme::epoch(epoch)).bg(theme::BAR),
-        State::Marker { .. } | State::Aborted => theme::dim().bg(theme::BAR),
-        State::Diverged => theme::fault().bg(theme::BAR).add_modifier(Modifier::BOLD | Modifier::CROSSED_OUT),
-        State::Removed => theme::fault().add_modifier(Modifier::DIM | Modifier::CROSSED_OUT),
+        RecordState::Committed => Style::new().fg(theme::INK).bg(theme::epoch(epoch)),
+        RecordState::Uncommitted | RecordState::Undecided => Style::new().fg(theme::epoch(epoch)).bg(theme::BAR),
+        RecordState::Marker { .. } | RecordState::Aborted => theme::dim().bg(theme::BAR),
+        RecordState::Diverged => theme::fault().bg(theme::BAR).add_modifier(Modifier::BOLD | Modifier::CROSSED_OUT),
+        RecordState::Removed => theme::fault().add_modifier(Modifier::DIM | Modifier::CROSSED_OUT),
     }
 }
 
@@ -258,9 +258,9 @@ fn has_epoch_label(ctx: &LaneContext<'_>, replica: &ReplicaView, cell: &Cell<'_>
 
 /// Formats a record with its key as `[k]`, `(k)`, `<k>`, `{k}`, `/k/` or `·k·`, depending on its state. A tombstone is `[k†`, and
 /// transaction markers are `=C=` and `=A=`.
-fn with_key(ctx: &LaneContext<'_>, state: State, cell: &Cell<'_>) -> String {
+fn with_key(ctx: &LaneContext<'_>, state: RecordState, cell: &Cell<'_>) -> String {
     let columns = ctx.scale.key_columns();
-    if let State::Marker { is_commit } = state {
+    if let RecordState::Marker { is_commit } = state {
         let (line, letter) = ("=".repeat(usize::try_from(columns + 1).unwrap_or(1)), if is_commit { 'C' } else { 'A' });
         let (before, after) = line.split_at(line.len().div_ceil(2));
         return format!("{before}{letter}{after}");
@@ -271,12 +271,12 @@ fn with_key(ctx: &LaneContext<'_>, state: State, cell: &Cell<'_>) -> String {
     let free = columns - width(&key);
     let blanks = |count: i32| " ".repeat(usize::try_from(count).unwrap_or(0));
     let (open, close) = match state {
-        State::Committed => ('[', ']'),
-        State::Uncommitted => ('(', ')'),
-        State::Undecided => ('<', '>'),
-        State::Aborted => ('{', '}'),
-        State::Diverged => ('/', '/'),
-        State::Removed | State::Marker { .. } => ('·', '·'),
+        RecordState::Committed => ('[', ']'),
+        RecordState::Uncommitted => ('(', ')'),
+        RecordState::Undecided => ('<', '>'),
+        RecordState::Aborted => ('{', '}'),
+        RecordState::Diverged => ('/', '/'),
+        RecordState::Removed | RecordState::Marker { .. } => ('·', '·'),
     };
     let close = if cell.is_tombstone { '†' } else { close };
     format!("{open}{}{key}{}{close}", blanks(free / 2), blanks(free - free / 2))
@@ -286,16 +286,16 @@ fn with_key(ctx: &LaneContext<'_>, state: State, cell: &Cell<'_>) -> String {
 fn ghosts(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let scale = &ctx.scale;
     let Some(before) = ctx.before.and_then(|before| before.replica(replica.broker)) else { return };
-    let style = style(State::Removed, 0);
+    let style = style(RecordState::Removed, 0);
     if scale.per_column > 1 {
         return;
     }
     for cell in before.cells(scale.from, scale.end).filter(|cell| replica.cell(cell.offset).is_none()) {
         let x = ctx.left + scale.cell(cell.offset);
         if scale.has_keys() {
-            pane.put(x, y, &with_key(ctx, State::Removed, &cell), style);
+            pane.put(x, y, &with_key(ctx, RecordState::Removed, &cell), style);
         } else {
-            pane.glyph_if_blank(x, y, glyph(State::Removed), style);
+            pane.glyph_if_blank(x, y, glyph(RecordState::Removed), style);
         }
     }
 }
@@ -322,7 +322,7 @@ fn deleted(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &Replica
 /// Draws each record in a single column. If several records share a column, the column shows their worst state.
 fn narrow_cells(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let scale = &ctx.scale;
-    let mut worst: Option<(i32, State, u32)> = None;
+    let mut worst: Option<(i32, RecordState, u32)> = None;
     for cell in replica.cells(scale.from, scale.end.min(replica.end)) {
         let x = scale.cell(cell.offset);
         let state = state(ctx, replica, &cell);
@@ -336,15 +336,15 @@ fn narrow_cells(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &Re
     }
 }
 
-fn glyph(state: State) -> char {
+fn glyph(state: RecordState) -> char {
     match state {
-        State::Committed => '▪',
-        State::Uncommitted => '▫',
-        State::Undecided => '<',
-        State::Aborted => '{',
-        State::Marker { .. } => '=',
-        State::Diverged => 'x',
-        State::Removed => '·',
+        RecordState::Committed => '▪',
+        RecordState::Uncommitted => '▫',
+        RecordState::Undecided => '<',
+        RecordState::Aborted => '{',
+        RecordState::Marker { .. } => '=',
+        RecordState::Diverged => 'x',
+        RecordState::Removed => '·',
     }
 }
 

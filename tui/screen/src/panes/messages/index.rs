@@ -57,7 +57,7 @@ impl MessageIndex {
     #[must_use]
     pub fn of(events: &[Event], names: &Names) -> Self {
         let internal = names.topics().filter(|(_, name)| is_internal(name)).map(|(topic, _)| topic).collect();
-        let mut builder = Builder {
+        let mut builder = IndexBuilder {
             events,
             internal,
             index: Self { ends: vec![Step::NONE; events.len()], known: vec![Step::NONE; events.len()], ..Self::default() },
@@ -159,7 +159,7 @@ fn latest(changes: &[(Step, bool)], step: Step) -> bool {
 /// A sender, a receiver and a message type.
 type Direction = (ProcessId, ProcessId, ApiKey, bool);
 
-struct Builder<'a> {
+struct IndexBuilder<'a> {
     events: &'a [Event],
     internal: BTreeSet<TopicId>,
     index: MessageIndex,
@@ -171,7 +171,7 @@ struct Builder<'a> {
     partitions: BTreeSet<TopicPartition>,
 }
 
-impl Builder<'_> {
+impl IndexBuilder<'_> {
     fn observe(&mut self, event: &Event) {
         match &event.fact {
             Fact::Network(fact) => self.observe_network(event, fact),

@@ -5,18 +5,19 @@ use tribunal::ids::{Incarnation, ProcessId};
 use tribunal::trace::narration::caption::{Badge, Caption, Gap, Impact, Outage};
 
 use super::{SendState, Teller, note, role};
-use crate::scene::moment::{Act, BREATH, FLIGHT, Flying, Link, MomentKind, Node, Seen, Spot, Subject};
+use crate::scene::moment::{Act, BREATH, FLIGHT, Flying, LinkEnds, MomentKind, Overlay, OverlaySlot, Participant, Spot};
 
 impl Teller<'_> {
     pub(super) fn read_cluster(&mut self, event: &Event) {
         let cast = self.cast;
         // There are no links between clients.
-        let link =
-            |from, to| Some(Link::between(cast.node(from)?, cast.node(to)?)).filter(|link| matches!(link.1, Node::Broker(_)));
+        let link = |from, to| {
+            Some(LinkEnds::between(cast.node(from)?, cast.node(to)?)).filter(|link| matches!(link.1, Participant::Broker(_)))
+        };
         match &event.fact {
             Fact::Replica(ReplicaFact::BecameLeader { partition, .. }) if *partition == cast.partition && self.leader.is_none() => {
                 self.leader = Some(event.process);
-                let acts = cast.broker(event.process).map(|broker| Act::See(Seen::Leader(broker), -BREATH));
+                let acts = cast.broker(event.process).map(|broker| Act::See(Overlay::Leader(broker), -BREATH));
                 self.show(acts.into_iter().collect());
             }
             Fact::Controller(ControllerFact::LeaderElected { partition, from, leader, .. })
@@ -27,7 +28,7 @@ impl Teller<'_> {
             Fact::Fault(FaultFact::LinkCut { from, to, .. }) => link(*from, *to).into_iter().for_each(|link| self.cut_link(link)),
             Fact::Fault(FaultFact::LinkHealed { from, to, .. }) => {
                 if let Some(link) = link(*from, *to).filter(|link| self.cut.remove(link)) {
-                    self.show(vec![Act::hide(Subject::Cut(link))]);
+                    self.show(vec![Act::hide(OverlaySlot::Cut(link))]);
                 }
             }
             Fact::World(fact) => self.read_world(event.process, fact),
@@ -77,12 +78,12 @@ impl Teller<'_> {
         let only: Vec<usize> = self.stored.keys().copied().filter(is_alone).collect();
         let waiting = only.iter().copied().find(|record| matches!(self.sends.get(record), Some(SendState::Open { .. })));
         if let Some(record) = waiting {
-            let acts = vec![note(Node::Shop, record, Badge::Waiting, 0)];
+            let acts = vec![note(Participant::Shop, record, Badge::Waiting, 0)];
             self.say_of(MomentKind::Other, [record], Caption::AwaitingReplication { record: self.cast.describe([record]) }, acts);
         }
         self.dead.insert(process);
         let impact = match node {
-            Node::Broker(_) if waiting.is_none() && !only.is_empty() => {
+            Participant::Broker(_) if waiting.is_none() && !only.is_empty() => {
                 let is_elsewhere = |record: &usize| self.logs.keys().any(|other| *other != process && self.has(*other, *record));
                 let unique: Vec<usize> = only.iter().copied().filter(|record| !is_elsewhere(record)).collect();
                 Some(if unique.is_empty() {
@@ -91,7 +92,7 @@ impl Teller<'_> {
                     Impact::OnlyCopy(self.cast.describe(unique))
                 })
             }
-            Node::Reader(reader) if self.is_worker(reader) => {
+            Participant::Reader(reader) if self.is_worker(reader) => {
                 let is_done = |record: &usize| self.handled.contains_key(&(reader, *record));
                 let undone =
                     self.stored.keys().copied().find(|record| self.read.contains_key(&(reader, *record)) && !is_done(record));
@@ -106,21 +107,24 @@ impl Teller<'_> {
         self.say(MomentKind::Crash, Caption::Down { process: actor, outage, impact }, down(node, outage));
     }
 
-    fn cut_link(&mut self, link: Link) {
+    fn cut_link(&mut self, link: LinkEnds) {
         if !self.cut.insert(link) {
             return;
         }
-        let brokers = || (0..self.cast.brokers.len()).map(Node::Broker);
-        let is_alone = |one: &Node| brokers().all(|other| other == *one || self.cut.contains(&Link::between(*one, other)));
-        let alone =
-            [link.1, link.0].into_iter().find(is_alone).filter(|_| matches!(link.0, Node::Broker(_)) && brokers().count() > 2);
+        let brokers = || (0..self.cast.brokers.len()).map(Participant::Broker);
+        let is_alone =
+            |one: &Participant| brokers().all(|other| other == *one || self.cut.contains(&LinkEnds::between(*one, other)));
+        let alone = [link.1, link.0]
+            .into_iter()
+            .find(is_alone)
+            .filter(|_| matches!(link.0, Participant::Broker(_)) && brokers().count() > 2);
         let is_open = self.told.last().is_some_and(|last| last.kind == MomentKind::Cut && last.at == self.now);
         let caption = match alone {
             Some(alone) => Caption::Isolated { broker: self.cast.actor(alone) },
             None if is_open => Caption::SeveralLinksFailed,
             None => Caption::LinkFailed { ends: [link.0, link.1].map(|end| self.cast.actor(end)) },
         };
-        let act = Act::See(Seen::Cut(link), 0);
+        let act = Act::See(Overlay::Cut(link), 0);
         match self.told.last_mut().filter(|_| is_open) {
             Some(last) => {
                 last.acts.push(act);
@@ -132,7 +136,7 @@ impl Teller<'_> {
 
     fn elect(&mut self, leader: Option<ProcessId>) {
         let Some(leader) = leader else {
-            return self.say(MomentKind::Elect, Caption::NoLeader, vec![Act::hide(Subject::Leader)]);
+            return self.say(MomentKind::Elect, Caption::NoLeader, vec![Act::hide(OverlaySlot::Leader)]);
         };
         self.leader = Some(leader);
         let is_promised =
@@ -141,25 +145,26 @@ impl Teller<'_> {
             self.stored.keys().copied().filter(|record| is_promised(record) && !self.has(leader, *record)).collect();
         let (actor, described) = (self.actor(leader), self.cast.describe(missing.clone()));
         let Some(broker) = self.cast.broker(leader) else {
-            return self.say(MomentKind::Elect, Caption::ElectedOffscreen { leader: actor }, vec![Act::hide(Subject::Leader)]);
+            return self.say(MomentKind::Elect, Caption::ElectedOffscreen { leader: actor }, vec![Act::hide(OverlaySlot::Leader)]);
         };
         let gap = match () {
             () if missing.is_empty() => None,
             () if missing.iter().any(|record| self.had.contains(&(leader, *record))) => Some(Gap::Removed(described)),
             () => Some(Gap::NeverReplicated(described)),
         };
-        let mut acts = vec![Act::fly(Flying::Star, Spot::Controller, Spot::Star(broker)), Act::See(Seen::Leader(broker), FLIGHT)];
+        let mut acts =
+            vec![Act::fly(Flying::Star, Spot::Controller, Spot::Star(broker)), Act::See(Overlay::Leader(broker), FLIGHT)];
         acts.extend(missing.iter().filter_map(|record| self.hole(leader, *record)).map(|hole| Act::See(hole, FLIGHT)));
         self.say(MomentKind::Elect, Caption::Elected { leader: actor, gap }, acts);
     }
 }
 
-fn down(node: Node, outage: Outage) -> Vec<Act> {
-    let status = (!matches!(node, Node::Broker(_))).then_some(Seen::Status(node, Badge::Down(outage)));
-    [Seen::Down(node, outage)].into_iter().chain(status).map(|seen| Act::See(seen, 0)).collect()
+fn down(node: Participant, outage: Outage) -> Vec<Act> {
+    let status = (!matches!(node, Participant::Broker(_))).then_some(Overlay::Status(node, Badge::Down(outage)));
+    [Overlay::Down(node, outage)].into_iter().chain(status).map(|seen| Act::See(seen, 0)).collect()
 }
 
-fn up(node: Node) -> Vec<Act> {
-    let status = (!matches!(node, Node::Broker(_))).then(|| Act::See(role(node), 0));
-    [Act::hide(Subject::Down(node))].into_iter().chain(status).collect()
+fn up(node: Participant) -> Vec<Act> {
+    let status = (!matches!(node, Participant::Broker(_))).then(|| Act::See(role(node), 0));
+    [Act::hide(OverlaySlot::Down(node))].into_iter().chain(status).collect()
 }

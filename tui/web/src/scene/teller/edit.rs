@@ -2,8 +2,8 @@
 
 use tribunal::trace::narration::caption::{Action, Caption};
 
-use crate::scene::cast::Cast;
-use crate::scene::moment::{Act, FLIGHT, Moment, MomentKind};
+use crate::scene::cast::SceneCast;
+use crate::scene::moment::{Act, FLIGHT, MomentKind, SceneStep};
 
 /// The maximum number of captions, excluding the final captions that report the outcome. Few people would watch a longer animation.
 const SENTENCES_MAX: usize = 30;
@@ -12,7 +12,7 @@ const SENTENCES_MAX: usize = 30;
 const AROUND: usize = 3;
 
 /// Returns the shortened list of animation steps and the number of captions that were dropped.
-pub(super) fn edited(mut moments: Vec<Moment>, cast: &Cast, is_all: bool) -> (Vec<Moment>, usize) {
+pub(super) fn edited(mut moments: Vec<SceneStep>, cast: &SceneCast, is_all: bool) -> (Vec<SceneStep>, usize) {
     let left_out = shorten(&mut moments);
     join_usual(&mut moments, cast, is_all);
     (moments, left_out)
@@ -20,8 +20,8 @@ pub(super) fn edited(mut moments: Vec<Moment>, cast: &Cast, is_all: bool) -> (Ve
 
 /// Drops excess captions and returns how many were dropped. An animation step without a caption still updates the drawing, so the
 /// next caption is shown with the correct state.
-fn shorten(moments: &mut [Moment]) -> usize {
-    let mut told: Vec<&mut Moment> =
+fn shorten(moments: &mut [SceneStep]) -> usize {
+    let mut told: Vec<&mut SceneStep> =
         moments.iter_mut().filter(|moment| !moment.is_silent() && moment.kind != MomentKind::End).collect();
     let first = told.iter().position(|moment| !moment.records.is_empty()).unwrap_or(0).saturating_sub(AROUND);
     let last = told.iter().rposition(|moment| !moment.records.is_empty()).unwrap_or(0);
@@ -41,10 +41,10 @@ fn shorten(moments: &mut [Moment]) -> usize {
 
 /// Merges the steps in which the first record is sent, acknowledged, replicated and read into one animation step. The steps are not
 /// merged if the first record is the followed record, or if another event occurs between them.
-fn join_usual(moments: &mut Vec<Moment>, cast: &Cast, is_all: bool) {
+fn join_usual(moments: &mut Vec<SceneStep>, cast: &SceneCast, is_all: bool) {
     let Some(start) = moments.iter().position(|moment| moment.kind == MomentKind::Append) else { return };
     let records = moments.get(start).map(|first| first.records.clone()).unwrap_or_default();
-    let is_usual = |moment: &&Moment| {
+    let is_usual = |moment: &&SceneStep| {
         let is_routine = matches!(moment.kind, MomentKind::Append | MomentKind::Answer | MomentKind::Copy | MomentKind::Read);
         // A read from an open transaction is notable, so the read keeps its caption.
         let is_dirty_read = matches!(moment.caption, Some(Caption::Shared { action: Action::ReadInOpenTransaction, .. }));
@@ -54,7 +54,7 @@ fn join_usual(moments: &mut Vec<Moment>, cast: &Cast, is_all: bool) {
     if count < 2 {
         return;
     }
-    let parts: Vec<Moment> = moments.drain(start + 1..start + count).collect();
+    let parts: Vec<SceneStep> = moments.drain(start + 1..start + count).collect();
     let Some(first) = moments.get_mut(start) else { return };
     let replication = parts.iter().find(|part| part.kind == MomentKind::Copy).and_then(|part| part.caption.as_ref());
     if let (Some(Caption::Send { replicated_by, .. }), Some(Caption::Shared { actors, .. })) = (&mut first.caption, replication) {

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use tribunal::trace::narration::caption::{Badge, Caption, Fate};
 
 use super::{SendState, Teller, note};
-use crate::scene::moment::{Act, MomentKind, Node, Seen};
+use crate::scene::moment::{Act, MomentKind, Overlay, Participant};
 
 impl Teller<'_> {
     pub(super) fn end(&mut self) {
@@ -46,8 +46,8 @@ impl Teller<'_> {
         let life = &cast.records.get(record)?.life;
         let unread = || (0..cast.readers.len()).filter(|reader| !self.read.contains_key(&(*reader, record)));
         let missing = |reader: usize, badge| {
-            let client = Node::Reader(reader);
-            [Act::See(Seen::Line { client, record, is_missing: true }, 0), note(client, record, badge, 0)]
+            let client = Participant::Reader(reader);
+            [Act::See(Overlay::Line { client, record, is_missing: true }, 0), note(client, record, badge, 0)]
         };
         // A record that retention has deleted is not lost, and neither is a record that was never acknowledged.
         let is_gone = !self.logs.keys().any(|broker| self.has(*broker, record)) && !self.expired.contains_key(&record);
@@ -58,11 +58,14 @@ impl Teller<'_> {
             return Some((Fate::Lost, holes.chain(unread().flat_map(|reader| missing(reader, Badge::Missing))).collect()));
         }
         if survey.is_aborted(life) {
-            let hidden_from = unread().map(|reader| cast.actor(Node::Reader(reader))).collect();
+            let hidden_from = unread().map(|reader| cast.actor(Participant::Reader(reader))).collect();
             return Some((Fate::Aborted { hidden_from }, unread().flat_map(|reader| missing(reader, Badge::Hidden)).collect()));
         }
         if let Some(reader) = cast.readers.iter().position(|reader| survey.is_skipped(life, *reader)) {
-            return Some((Fate::Skipped { consumer: cast.actor(Node::Reader(reader)) }, missing(reader, Badge::Skipped).into()));
+            return Some((
+                Fate::Skipped { consumer: cast.actor(Participant::Reader(reader)) },
+                missing(reader, Badge::Skipped).into(),
+            ));
         }
         // Several copies are duplicates only if the application sent the record once, so that a retry must have caused them.
         let copies = self.logs.values().map(|log| log.values().filter(|known| **known == record).count()).max().unwrap_or(0);

@@ -16,8 +16,8 @@ use tribunal::ids::{Offset, ProcessId};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::narration::caption::{Action, Actor, Badge, Caption, Deletion};
 
-use super::cast::Cast;
-use super::moment::{Act, Link, Moment, MomentKind, NEXT, Node, Seen, Spot};
+use super::cast::SceneCast;
+use super::moment::{Act, LinkEnds, MomentKind, NEXT, Overlay, Participant, SceneStep, Spot};
 use super::survey::Survey;
 
 /// The producer's view of a record.
@@ -32,7 +32,7 @@ enum SendState {
 }
 
 struct Teller<'a> {
-    cast: &'a Cast,
+    cast: &'a SceneCast,
     survey: &'a Survey,
     /// The time of the current event.
     now: Instant,
@@ -42,7 +42,7 @@ struct Teller<'a> {
     had: BTreeSet<(ProcessId, usize)>,
     dead: BTreeSet<ProcessId>,
     stalled: BTreeSet<ProcessId>,
-    cut: BTreeSet<Link>,
+    cut: BTreeSet<LinkEnds>,
     leader: Option<ProcessId>,
     sends: BTreeMap<usize, SendState>,
     /// The offset at which each record was first appended.
@@ -57,11 +57,11 @@ struct Teller<'a> {
     handled: BTreeMap<(usize, usize), usize>,
     committed: BTreeMap<usize, Offset>,
     is_all: bool,
-    told: Vec<Moment>,
+    told: Vec<SceneStep>,
 }
 
 /// Returns the animation steps for a run and the number of captions that were dropped.
-pub(super) fn moments(events: &[Event], survey: &Survey, cast: &Cast) -> (Vec<Moment>, usize) {
+pub(super) fn moments(events: &[Event], survey: &Survey, cast: &SceneCast) -> (Vec<SceneStep>, usize) {
     let mut teller = Teller {
         cast,
         survey,
@@ -82,7 +82,7 @@ pub(super) fn moments(events: &[Event], survey: &Survey, cast: &Cast) -> (Vec<Mo
         is_all: false,
         told: Vec::new(),
     };
-    let clients = [Node::Shop].into_iter().chain((0..cast.readers.len()).map(Node::Reader));
+    let clients = [Participant::Shop].into_iter().chain((0..cast.readers.len()).map(Participant::Reader));
     teller.show(clients.map(|client| Act::See(role(client), 0)).collect());
     for event in events {
         teller.now = event.at;
@@ -106,7 +106,7 @@ impl Teller<'_> {
     /// Adds an animation step that changes the drawing without a caption.
     fn show(&mut self, acts: Vec<Act>) {
         let (actors, records) = (BTreeSet::new(), BTreeSet::new());
-        self.told.push(Moment { at: self.now, kind: MomentKind::Other, caption: None, actors, records, acts });
+        self.told.push(SceneStep { at: self.now, kind: MomentKind::Other, caption: None, actors, records, acts });
     }
 
     fn say(&mut self, kind: MomentKind, caption: Caption, acts: Vec<Act>) {
@@ -115,13 +115,13 @@ impl Teller<'_> {
 
     fn say_of(&mut self, kind: MomentKind, records: impl IntoIterator<Item = usize>, caption: Caption, acts: Vec<Act>) {
         let records = records.into_iter().collect();
-        self.told.push(Moment { at: self.now, kind, caption: Some(caption), actors: BTreeSet::new(), records, acts });
+        self.told.push(SceneStep { at: self.now, kind, caption: Some(caption), actors: BTreeSet::new(), records, acts });
     }
 
     /// Adds an animation step with a [`Caption::Shared`]. The new step is merged into the previous step if both show the same
     /// action, either by the same process or on the same records.
-    fn tell(&mut self, kind: MomentKind, actor: Node, records: &[usize], action: Action, acts: Vec<Act>) {
-        let mut moment = Moment {
+    fn tell(&mut self, kind: MomentKind, actor: Participant, records: &[usize], action: Action, acts: Vec<Act>) {
+        let mut moment = SceneStep {
             at: self.now,
             kind,
             caption: None,
@@ -129,7 +129,7 @@ impl Teller<'_> {
             records: records.iter().copied().collect(),
             acts,
         };
-        let can_merge = |last: &mut Moment| {
+        let can_merge = |last: &mut SceneStep| {
             matches!(last.caption, Some(Caption::Shared { action: previous, .. }) if previous == action)
                 && (last.actors == moment.actors || last.records == moment.records)
         };
@@ -166,14 +166,14 @@ impl Teller<'_> {
 
     /// Returns the slot for an offset, or the broker's box if the offset has no slot.
     fn spot(&self, broker: usize, offset: Offset) -> Spot {
-        self.cast.slot(offset).map_or(Spot::Whole(Node::Broker(broker)), |slot| Spot::Slot { broker, slot })
+        self.cast.slot(offset).map_or(Spot::Whole(Participant::Broker(broker)), |slot| Spot::Slot { broker, slot })
     }
 
     /// Returns a placeholder for a missing record, unless another animated record occupies its slot.
-    fn hole(&self, process: ProcessId, record: usize) -> Option<Seen> {
+    fn hole(&self, process: ProcessId, record: usize) -> Option<Overlay> {
         let offset =
             self.stored.get(&record).filter(|offset| !self.logs.get(&process).is_some_and(|log| log.contains_key(offset)))?;
-        Some(Seen::Hole { broker: self.cast.broker(process)?, slot: self.cast.slot(*offset)?, record })
+        Some(Overlay::Hole { broker: self.cast.broker(process)?, slot: self.cast.slot(*offset)?, record })
     }
 
     fn since_sent(&self, record: usize) -> Duration {
@@ -181,12 +181,12 @@ impl Teller<'_> {
     }
 }
 
-fn role(client: Node) -> Seen {
-    Seen::Status(client, if client == Node::Shop { Badge::Producer } else { Badge::Consumer })
+fn role(client: Participant) -> Overlay {
+    Overlay::Status(client, if client == Participant::Shop { Badge::Producer } else { Badge::Consumer })
 }
 
-fn note(client: Node, record: usize, badge: Badge, after: i64) -> Act {
-    Act::See(Seen::Note { client, record, badge }, after)
+fn note(client: Participant, record: usize, badge: Badge, after: i64) -> Act {
+    Act::See(Overlay::Note { client, record, badge }, after)
 }
 
 /// Rounds a duration to the nearest 100 ms, which is the precision of a caption, so that nearly equal delays can share a caption.

@@ -6,14 +6,14 @@ use tribunal::time::Duration;
 use tribunal::trace::narration::caption::{Action, Badge, Caption, CommitOrder};
 
 use super::{Teller, note, role, rounded};
-use crate::scene::moment::{Act, FLIGHT, Flying, MomentKind, NEXT, Node, Seen, Spot};
+use crate::scene::moment::{Act, FLIGHT, Flying, MomentKind, NEXT, Overlay, Participant, Spot};
 
 /// A caption mentions the delay between sending and processing a record only if the delay is at least this long.
 const LATE: Duration = Duration::from_secs(1);
 
 impl Teller<'_> {
     pub(super) fn read_reader(&mut self, reader: usize, fact: &ClientFact) {
-        let (cast, client) = (self.cast, Node::Reader(reader));
+        let (cast, client) = (self.cast, Participant::Reader(reader));
         match fact {
             ClientFact::PollReturned { poll } => self.poll(reader, poll),
             ClientFact::RecordProcessed { partition, digest, .. } => {
@@ -28,7 +28,7 @@ impl Teller<'_> {
             }
             ClientFact::PollOverdue { .. } if self.uncommitted(reader).next().is_some() => {
                 let caption = Caption::PollOverdue { consumer: cast.actor(client) };
-                self.say(MomentKind::Other, caption, vec![Act::See(Seen::Status(client, Badge::LeftGroup), 0)]);
+                self.say(MomentKind::Other, caption, vec![Act::See(Overlay::Status(client, Badge::LeftGroup), 0)]);
             }
             ClientFact::GroupJoined { .. } if !self.committed.contains_key(&reader) => {
                 self.show(vec![Act::See(role(client), 0)]);
@@ -72,7 +72,7 @@ impl Teller<'_> {
             poll.records.iter().filter_map(|record| Some((self.cast.record(poll.partition, record.digest)?, record.offset)));
         let shown: Vec<(usize, Offset)> = shown.collect();
         let Some((first, offset)) = shown.first().copied() else { return };
-        let client = Node::Reader(reader);
+        let client = Participant::Reader(reader);
         let action = match poll.records.len() - shown.len() {
             _ if self.read.contains_key(&(reader, first)) => Action::ReadAgain,
             _ if self.is_repeat(&self.read, reader, first) => Action::ReadAfterOtherMember,
@@ -90,7 +90,7 @@ impl Teller<'_> {
                     Act::fly(Flying::Record(record), self.spot(broker, offset), Spot::Line(client, record)).later(number * NEXT),
                 );
             }
-            acts.push(Act::See(Seen::Line { client, record, is_missing: false }, FLIGHT + number * NEXT));
+            acts.push(Act::See(Overlay::Line { client, record, is_missing: false }, FLIGHT + number * NEXT));
             if let Some(times @ 2..) = self.read.get(&(reader, record)).filter(|_| !self.is_worker(reader)) {
                 acts.push(note(client, record, Badge::Read(*times), FLIGHT));
             }
@@ -104,7 +104,7 @@ impl Teller<'_> {
     }
 
     fn handle(&mut self, reader: usize, record: usize) {
-        let (client, wait) = (Node::Reader(reader), self.since_sent(record));
+        let (client, wait) = (Participant::Reader(reader), self.since_sent(record));
         let action = match () {
             () if self.is_repeat(&self.handled, reader, record) => Action::ProcessAgain,
             () if wait >= LATE && record == self.cast.followed => Action::ProcessLate(rounded(wait)),
@@ -123,9 +123,9 @@ impl Teller<'_> {
         if passed.is_empty() {
             return;
         }
-        let client = Node::Reader(reader);
+        let client = Participant::Reader(reader);
         let consumer = self.cast.actor(client);
-        let status = |badge| vec![Act::See(Seen::Status(client, badge), 0)];
+        let status = |badge| vec![Act::See(Overlay::Status(client, badge), 0)];
         if !is_taken {
             let caption = Caption::CommitFailed { consumer };
             if self.last_caption() != Some(&caption) {

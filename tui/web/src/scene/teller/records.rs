@@ -5,8 +5,8 @@ use tribunal::ids::{Offset, ProcessId};
 use tribunal::trace::narration::caption::{Action, Badge, Caption, Durability, SendKind, Truncation};
 
 use super::{SendState, Teller, note, rounded};
-use crate::scene::moment::{Act, BREATH, FALLEN, FLIGHT, Flying, MomentKind, NEXT, Node, Seen, Spot, Subject};
-use crate::scene::survey::{LONG, Removal, Removed};
+use crate::scene::moment::{Act, BREATH, FALLEN, FLIGHT, Flying, MomentKind, NEXT, Overlay, OverlaySlot, Participant, Spot};
+use crate::scene::survey::{LONG, LogRemoval, Removed};
 
 impl Teller<'_> {
     pub(super) fn read_producer(&mut self, client: ProcessId, fact: &ClientFact) {
@@ -30,18 +30,18 @@ impl Teller<'_> {
             ClientFact::SendFailed { partition, digest, code, .. } | ClientFact::SendUnknown { partition, digest, code, .. } => {
                 let Some(record) = cast.record(*partition, *digest) else { return };
                 self.sends.insert(record, SendState::Ended);
-                let (producer, described) = (cast.actor(Node::Shop), cast.describe([record]));
+                let (producer, described) = (cast.actor(Participant::Shop), cast.describe([record]));
                 let (caption, badge) = match fact {
                     ClientFact::SendFailed { .. } => {
                         (Caption::SendFailed { producer, record: described, code: *code }, Badge::SendFailed)
                     }
                     _ => (Caption::SendUnknown { producer, record: described }, Badge::SendUnknown),
                 };
-                let mut acts = vec![line(record), note(Node::Shop, record, badge, FLIGHT)];
+                let mut acts = vec![line(record), note(Participant::Shop, record, badge, FLIGHT)];
                 if let Some(leader) =
                     self.leader.and_then(|leader| cast.broker(leader)).filter(|_| !self.stored.contains_key(&record))
                 {
-                    acts.push(lost(Flying::Record(record), Spot::Line(Node::Shop, record), Node::Broker(leader)));
+                    acts.push(lost(Flying::Record(record), Spot::Line(Participant::Shop, record), Participant::Broker(leader)));
                 }
                 self.say_of(MomentKind::Other, [record], caption, acts);
             }
@@ -64,9 +64,11 @@ impl Teller<'_> {
                 let known: Vec<usize> =
                     self.logs.get(&process).into_iter().flat_map(|log| log.range(base..=last)).map(|(_, record)| *record).collect();
                 if let Some(broker) = self.cast.broker(process).filter(|_| !known.is_empty()) {
-                    let to = Node::Broker(broker);
-                    let acts =
-                        known.iter().map(|record| lost(Flying::Record(*record), Spot::Line(Node::Shop, *record), to)).collect();
+                    let to = Participant::Broker(broker);
+                    let acts = known
+                        .iter()
+                        .map(|record| lost(Flying::Record(*record), Spot::Line(Participant::Shop, *record), to))
+                        .collect();
                     self.tell(MomentKind::Other, to, &known, Action::Deduplicate, acts);
                 }
             }
@@ -74,7 +76,7 @@ impl Teller<'_> {
                 self.end_transaction(process, *first..*marker, *is_committed);
             }
             _ => {
-                if let Some(removal) = Removal::of(fact).filter(|removal| removal.partition == own) {
+                if let Some(removal) = LogRemoval::of(fact).filter(|removal| removal.partition == own) {
                     self.remove(process, &removal);
                 }
             }
@@ -98,14 +100,14 @@ impl Teller<'_> {
             let after = number * NEXT;
             acts.push(Act::fly(Flying::Record(record), from(record, offset), self.spot(broker, offset)).later(after));
             let Some(slot) = self.cast.slot(offset) else { continue };
-            acts.push(Act::See(Seen::Record { broker, slot, record }, FLIGHT + after));
+            acts.push(Act::See(Overlay::Record { broker, slot, record }, FLIGHT + after));
             let state = self.cast.records.get(record).and_then(|shown| self.survey.transaction(&shown.life, offset));
             let badge = if self.undecided.contains(&offset) {
                 Some(Badge::TransactionOpen)
             } else {
                 (state == Some(Some(false))).then_some(Badge::TransactionAborted)
             };
-            acts.extend(badge.map(|badge| Act::See(Seen::Mark { broker, slot, badge }, FLIGHT + after)));
+            acts.extend(badge.map(|badge| Act::See(Overlay::Mark { broker, slot, badge }, FLIGHT + after)));
         }
         acts
     }
@@ -135,13 +137,13 @@ impl Teller<'_> {
         };
         let mut acts: Vec<Act> = ids().map(line).collect();
         if let Some(broker) = self.cast.broker(process) {
-            acts.extend(self.arrivals(broker, records, |record, _| Spot::Line(Node::Shop, record)));
+            acts.extend(self.arrivals(broker, records, |record, _| Spot::Line(Participant::Shop, record)));
         }
         self.say_of(MomentKind::Append, ids(), self.send_caption(ids(), process, kind), acts);
     }
 
     fn send_caption(&self, records: impl IntoIterator<Item = usize>, broker: ProcessId, kind: SendKind) -> Caption {
-        let (producer, records) = (self.cast.actor(Node::Shop), self.cast.describe(records));
+        let (producer, records) = (self.cast.actor(Participant::Shop), self.cast.describe(records));
         Caption::Send { producer, records, broker: self.actor(broker), kind, replicated_by: Vec::new() }
     }
 
@@ -154,7 +156,7 @@ impl Teller<'_> {
         // like data loss.
         let replaces = matches!(self.last_caption(), Some(Caption::Truncated { kind: Truncation::RedundantCopy, .. }));
         let action = if replaces { Action::ReplicateAgain } else { Action::Replicate };
-        self.tell(MomentKind::Copy, Node::Broker(broker), &ids, action, acts);
+        self.tell(MomentKind::Copy, Participant::Broker(broker), &ids, action, acts);
     }
 
     fn answer(&mut self, record: usize, by: usize, offset: Offset) {
@@ -165,9 +167,9 @@ impl Teller<'_> {
             () => None,
         };
         let action = Action::Acknowledge { wait: (wait >= LONG).then(|| rounded(wait)), durability };
-        let flight = Act::fly(Flying::Answer(record), self.spot(by, offset), Spot::Note(Node::Shop, record));
-        let acts = vec![flight, note(Node::Shop, record, Badge::Acknowledged, FLIGHT)];
-        self.tell(MomentKind::Answer, Node::Broker(by), &[record], action, acts);
+        let flight = Act::fly(Flying::Answer(record), self.spot(by, offset), Spot::Note(Participant::Shop, record));
+        let acts = vec![flight, note(Participant::Shop, record, Badge::Acknowledged, FLIGHT)];
+        self.tell(MomentKind::Answer, Participant::Broker(by), &[record], action, acts);
     }
 
     /// Adds an animation step when the network drops a produce request or its response. Only the first failed attempt for each
@@ -181,10 +183,10 @@ impl Teller<'_> {
         let is_own = message.api == ApiKey::Produce && client == self.cast.shop && message.partition == Some(self.cast.partition);
         let open = self.sends.iter().find(|(_, state)| **state == SendState::Open { has_failed: false }).map(|(record, _)| *record);
         let Some((record, broker)) = open.zip(self.cast.broker(machine)).filter(|_| is_own) else { return };
-        let sends = lost(Flying::Record(record), Spot::Line(Node::Shop, record), Node::Broker(broker));
+        let sends = lost(Flying::Record(record), Spot::Line(Participant::Shop, record), Participant::Broker(broker));
         let (kind, flight) = match self.stored.get(&record) {
             Some(offset) if message.is_response => {
-                (SendKind::ResponseLost, lost(Flying::Answer(record), self.spot(broker, *offset), Node::Shop))
+                (SendKind::ResponseLost, lost(Flying::Answer(record), self.spot(broker, *offset), Participant::Shop))
             }
             None if message.is_response => return,
             Some(_) => (SendKind::RetryLost, sends),
@@ -192,7 +194,7 @@ impl Teller<'_> {
             None => (SendKind::RequestLost, sends),
         };
         self.sends.insert(record, SendState::Open { has_failed: true });
-        let acts = vec![line(record), note(Node::Shop, record, Badge::Waiting, -BREATH), flight];
+        let acts = vec![line(record), note(Participant::Shop, record, Badge::Waiting, -BREATH), flight];
         self.say_of(MomentKind::Other, [record], self.send_caption([record], machine, kind), acts);
     }
 
@@ -213,20 +215,20 @@ impl Teller<'_> {
         let mut acts = Vec::new();
         for (offset, record) in &ended {
             self.undecided.remove(offset);
-            acts.push(note(Node::Shop, *record, badge, 0));
+            acts.push(note(Participant::Shop, *record, badge, 0));
             let Some(slot) = self.cast.slot(*offset) else { continue };
             for (broker, _) in self.cast.brokers.iter().enumerate().filter(|(_, broker)| self.has(**broker, *record)) {
                 acts.push(if is_committed {
-                    Act::hide(Subject::Mark(broker, slot))
+                    Act::hide(OverlaySlot::Mark(broker, slot))
                 } else {
-                    Act::See(Seen::Mark { broker, slot, badge }, 0)
+                    Act::See(Overlay::Mark { broker, slot, badge }, 0)
                 });
             }
         }
         self.say_of(MomentKind::Other, ended.iter().map(|(_, record)| *record), Caption::TransactionEnded { is_committed }, acts);
     }
 
-    fn remove(&mut self, process: ProcessId, removal: &Removal) {
+    fn remove(&mut self, process: ProcessId, removal: &LogRemoval) {
         let gone = removal.take(self.logs.entry(process).or_default());
         let records: Vec<usize> = gone.values().copied().collect();
         if let Some(deletion) = removal.deletion() {
@@ -236,7 +238,10 @@ impl Teller<'_> {
         }
         let Some(broker) = self.cast.broker(process).filter(|_| !gone.is_empty()) else { return };
         let fall = |slot| {
-            [Act::Hide { subject: Subject::Slot(broker, slot), falls: true, after: BREATH }, Act::hide(Subject::Mark(broker, slot))]
+            [
+                Act::Hide { subject: OverlaySlot::Slot(broker, slot), falls: true, after: BREATH },
+                Act::hide(OverlaySlot::Mark(broker, slot)),
+            ]
         };
         let mut acts: Vec<Act> = gone.keys().filter_map(|offset| self.cast.slot(*offset)).flat_map(fall).collect();
         let last: Vec<usize> =
@@ -248,7 +253,7 @@ impl Teller<'_> {
                 .filter_map(|record| self.hole(process, *record))
                 .map(|hole| Act::See(hole, BREATH + FALLEN)),
         );
-        let actor = Node::Broker(broker);
+        let actor = Participant::Broker(broker);
         if let Some(deletion) = removal.deletion() {
             return self.tell(MomentKind::Remove, actor, &records, Action::Delete(deletion), acts);
         }
@@ -274,9 +279,9 @@ impl Teller<'_> {
 
 /// Returns the visual change that adds a record to the producer's list.
 fn line(record: usize) -> Act {
-    Act::See(Seen::Line { client: Node::Shop, record, is_missing: false }, -BREATH)
+    Act::See(Overlay::Line { client: Participant::Shop, record, is_missing: false }, -BREATH)
 }
 
-fn lost(what: Flying, from: Spot, to: Node) -> Act {
+fn lost(what: Flying, from: Spot, to: Participant) -> Act {
     Act::Fly { what, from, to: Spot::Whole(to), is_lost: true, after: 0 }
 }
