@@ -18,7 +18,7 @@ jobs:
   site:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - name: Check that the tag matches the version
         run: grep -qxF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - run: rustup update stable && rustup default stable && rustup target add wasm32-unknown-unknown
@@ -33,13 +33,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # Use an older Ubuntu release, because the binary requires at least the glibc version that it was built against.
-        os: [ubuntu-22.04, macos-latest, windows-latest]
+        # Use the oldest supported Ubuntu release, because the binary requires at least the glibc version that it was built against.
+        os: [ubuntu-24.04, ubuntu-24.04-arm, macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
     steps:
       # The text of the embedded scenarios is part of each trace, so Git must not convert their line endings on Windows.
       - run: git config --global core.autocrlf false
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - uses: actions/download-artifact@v4
         with:
           name: site

@@ -21,7 +21,7 @@ jobs:
       contents: read
       pages: read
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - id: pages
         uses: actions/configure-pages@v5
       - run: rustup update stable && rustup default stable && rustup target add wasm32-unknown-unknown
