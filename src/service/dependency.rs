@@ -37,6 +37,9 @@ type StateCheck = Arc<dyn Fn(&State, &Topics<'_>) -> Option<String> + Send + Syn
 /// | `crash` of the dependency | The request fails with a [`DependencyError`]. |
 /// | `pause` of the dependency, `cut`, `loss` | The request waits until it gets through. Use `tokio::time::timeout` to limit the wait. |
 /// | `delay` | The request or its response takes longer. |
+///
+/// If the service stops waiting for a request that is delayed or that a paused dependency has received, the request executes at that
+/// moment.
 pub struct Dependency<T> {
     process: ProcessId,
     state: Arc<Mutex<T>>,
@@ -74,9 +77,12 @@ enum Stage<F, R> {
     Returned(R),
 }
 
-/// A request and the incarnation of the dependency that accepted its connection.
-struct Request<F, R> {
-    stage: Stage<F, R>,
+/// A request to a dependency.
+struct Request<'a, T, F: FnOnce(&mut T) -> R, R> {
+    dependency: &'a Dependency<T>,
+    /// The stage is `None` once the request has completed.
+    stage: Option<Stage<F, R>>,
+    /// The incarnation of the dependency that accepted the request's connection.
     connected_to: Option<Incarnation>,
 }
 
@@ -91,11 +97,10 @@ impl<T> Dependency<T> {
     ///
     /// Panics if called outside a service.
     pub async fn call<R>(&self, execute: impl FnOnce(&mut T) -> R) -> Result<R, DependencyError> {
-        let mut request = Request { stage: Stage::Sending(execute), connected_to: None };
+        let mut request = Request { dependency: self, stage: Some(Stage::Sending(execute)), connected_to: None };
         loop {
-            let wait;
-            (request, wait) = match self.advance(request) {
-                ControlFlow::Continue(next) => next,
+            let wait = match request.advance() {
+                ControlFlow::Continue(wait) => wait,
                 ControlFlow::Break(result) => return result,
             };
             tokio::time::sleep(std::time::Duration::from_micros(wait.0)).await;
@@ -108,37 +113,41 @@ impl<T> Dependency<T> {
     ///
     /// Returns an error if the dependency is down or crashes during the request.
     pub fn blocking_call<R>(&self, execute: impl FnOnce(&mut T) -> R) -> Result<R, DependencyError> {
-        let mut request = Request { stage: Stage::Sending(execute), connected_to: None };
+        let mut request = Request { dependency: self, stage: Some(Stage::Sending(execute)), connected_to: None };
         loop {
-            let wait;
-            (request, wait) = match self.advance(request) {
-                ControlFlow::Continue(next) => next,
+            let wait = match request.advance() {
+                ControlFlow::Continue(wait) => wait,
                 ControlFlow::Break(result) => return result,
             };
             super::sleep(std::time::Duration::from_micros(wait.0));
         }
     }
+}
 
-    /// Performs the next step of a request. Returns the result, or the time to wait before the following step.
-    fn advance<F: FnOnce(&mut T) -> R, R>(
-        &self,
-        Request { stage, connected_to }: Request<F, R>,
-    ) -> ControlFlow<Result<R, DependencyError>, (Request<F, R>, Duration)> {
+impl<T, F: FnOnce(&mut T) -> R, R> Request<'_, T, F, R> {
+    fn execute(&self, execute: F, running: &Running) -> R {
+        running.with_world(|world, _| world.note_dependency_call(self.dependency.process, &running.service().name));
+        execute(&mut locked(&self.dependency.state))
+    }
+
+    /// Performs the next step of the request. Returns the result, or the time to wait before the following step.
+    fn advance(&mut self) -> ControlFlow<Result<R, DependencyError>, Duration> {
+        let (stage, process) = (self.stage.take().expect("the request has not completed"), self.dependency.process);
         let running = Here::get().map(|here| here.running).filter(Running::is_alive);
         let Some(running) = running else {
             assert!(Here::get().is_some(), "a dependency must be called by a simulated service");
             terminate_task();
             return ControlFlow::Break(Err(DependencyError::ConnectionLost));
         };
-        let (incarnation, is_paused) = running.with_world(|world, _| (world.life(self.process), world.is_paused(self.process)));
-        match (connected_to, incarnation) {
+        let (incarnation, is_paused) = running.with_world(|world, _| (world.life(process), world.is_paused(process)));
+        match (self.connected_to, incarnation) {
             (None, None) => return ControlFlow::Break(Err(DependencyError::Refused)),
-            (Some(_), _) if connected_to != incarnation => return ControlFlow::Break(Err(DependencyError::ConnectionLost)),
+            (Some(_), _) if self.connected_to != incarnation => return ControlFlow::Break(Err(DependencyError::ConnectionLost)),
             _ => {}
         }
         let carry = |is_request: bool| {
             running.with_world(|world, service| {
-                let (from, to) = if is_request { (service, self.process) } else { (self.process, service) };
+                let (from, to) = if is_request { (service, process) } else { (process, service) };
                 world.carry_to_dependency(from, to).map(|delay| delay.plus(LATENCY))
             })
         };
@@ -152,15 +161,25 @@ impl<T> Dependency<T> {
                 None => (Stage::Sending(execute), RETRANSMISSION),
             },
             Stage::Arrived(execute) if is_paused => (Stage::Arrived(execute), LATENCY),
-            Stage::Arrived(execute) => {
-                running.with_world(|world, _| world.note_dependency_call(self.process, &running.service().name));
-                let result = execute(&mut locked(&self.state));
-                respond(result)
-            }
+            Stage::Arrived(execute) => respond(self.execute(execute, &running)),
             Stage::Responding(result) => respond(result),
             Stage::Returned(result) => return ControlFlow::Break(Ok(result)),
         };
-        ControlFlow::Continue((Request { stage, connected_to: incarnation }, wait))
+        (self.stage, self.connected_to) = (Some(stage), incarnation);
+        ControlFlow::Continue(wait)
+    }
+}
+
+impl<T, F: FnOnce(&mut T) -> R, R> Drop for Request<'_, T, F, R> {
+    /// Executes a request that has been sent, because a timeout does not withdraw it. The request's closure may borrow from its
+    /// caller, so it cannot wait for the time at which the dependency would have reached it.
+    fn drop(&mut self) {
+        let running = Here::get().map(|here| here.running).filter(|running| running.is_alive() && !std::thread::panicking());
+        if let (Some(Stage::Arrived(execute)), Some(running)) = (self.stage.take(), running)
+            && running.with_world(|world, _| world.life(self.dependency.process)) == self.connected_to
+        {
+            self.execute(execute, &running);
+        }
     }
 }
 

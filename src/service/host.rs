@@ -239,6 +239,9 @@ impl Host {
             }
         }
         for (slot, service) in self.slots.iter().zip(&self.shared.services) {
+            if locked(&slot.life).as_ref().is_some_and(|life| life.killed_at.is_some()) {
+                self.shared.warn(format!("`{}` had not returned after its shutdown signal when the run ended", slot.service.name));
+            }
             service.set_incarnation(None);
             locked(&self.dead).extend(locked(&slot.life).take().and_then(|life| life.tasks));
         }

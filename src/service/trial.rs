@@ -1,8 +1,9 @@
 //! Runs a scenario with services for one or more seeds and checks what happened to the records.
 //!
-//! The [`Verdict`](crate::Verdict) applies both the rules of `tribunal test` and the rules of any other run of a scenario.
+//! The [`Verdict`] applies both the rules of `tribunal test` and the rules of any other run of a scenario.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write as _;
 use std::ops::{ControlFlow, Range};
 use std::panic::Location;
 use std::sync::Once;
@@ -22,7 +23,7 @@ use crate::time::{Duration, Instant};
 use crate::trace::Recorder;
 use crate::trial::batch::{Batch, Failure, FailureKind};
 use crate::trial::explore::{Plan, explore};
-use crate::trial::verdict::{FailureReason, Requirements, ServiceCode};
+use crate::trial::verdict::{FailureReason, Requirements, ServiceCode, Verdict};
 use crate::trial::{Outcome, test_output};
 
 /// The default time that services are given to finish their work after the scenario ends. [`ServiceTrial::settling`] overrides this
@@ -32,6 +33,8 @@ const SETTLING: Duration = Duration::from_secs(10);
 const GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// The maximum number of trace files to write for the failing runs of a batch.
 const TRACES_MAX: usize = 10;
+/// The maximum number of warnings to print for a batch.
+const NOTES_MAX: usize = 5;
 /// The check name that is reported when a service itself fails.
 const SERVICE: &str = "service";
 
@@ -266,6 +269,16 @@ impl ServiceTrial {
         undeclared.map(failure).collect()
     }
 
+    /// Returns the text to append to a failure that is easy to misread in a test of services.
+    fn hint(&self, failure: &FailureReason) -> &'static str {
+        let is_one_of_several = self.services.len() > 1 && self.services.iter().any(|service| service.name == failure.subject);
+        match failure.allowance() {
+            Some(Allowance::Unread) => "; a record counts as unread until its group has committed the record's offset",
+            Some(Allowance::Idle) if is_one_of_several => "; if the service is a standby, call `allow(\"idle\")`",
+            _ => "",
+        }
+    }
+
     fn run_one(&self, original: &Scenario, seed: u64, keep_trace: bool, own: Option<&mut dyn CustomCheck>) -> ServiceOutcome {
         let scenario = &self.prepared(original, seed);
         let mut applications = Applications::judged_by(scenario.promises());
@@ -296,6 +309,10 @@ impl ServiceTrial {
         verdict
             .failures
             .retain(|idle| idle.allowance() != Some(Allowance::Idle) || ended.iter().all(|it| it.subject != idle.subject));
+        for failure in &mut verdict.failures {
+            let hint = self.hint(failure);
+            failure.detail += hint;
+        }
         verdict.warnings.extend(warnings);
         // A stuck service may still hold the lock on a dependency's state.
         if stuck.is_none() {
@@ -304,8 +321,8 @@ impl ServiceTrial {
         verdict.failures.splice(0..0, self.undeclared(original).into_iter().chain(ended));
         if let Some(name) = stuck {
             let summary = format!(
-                "`{name}` ran for 10 s without yielding, which blocks the whole simulation; look for a busy loop or a \
-                 blocking call"
+                "`{name}` ran for 10 s without yielding, which blocks the whole simulation; look for a busy loop, or for a thread that \
+                 sleeps or waits for a lock or a channel"
             );
             verdict.failures = vec![FailureReason::new(SERVICE, FailureKind::ServiceStuck, summary).about(&name)];
         }
@@ -338,13 +355,18 @@ impl ServiceTrial {
     }
 }
 
-/// Calls the given closure once per seed, combines the outcomes, and prints each distinct warning once.
+/// Calls the given closure once per seed, combines the outcomes, and prints the first distinct warnings.
 fn gather(seeds: Range<u64>, one: &(dyn Fn(u64) -> ServiceOutcome + Sync)) -> Batch {
     let (mut batch, mut printed) = (Batch::default(), BTreeSet::new());
     explore(&Plan::of(seeds), one, |_, ran| {
-        // A batch holds no verdicts, so the warnings would otherwise be lost.
-        for warning in ran.outcome.verdict.warnings.iter().filter(|warning| printed.insert((*warning).clone())) {
-            eprintln!("tribunal: warning: {warning}");
+        // A batch holds no verdicts, so these notes would otherwise be lost.
+        let Verdict { warnings, doubts, not_tested, .. } = &ran.outcome.verdict;
+        let unchecked = not_tested.iter().filter(|_| doubts.is_empty()).map(|what| format!("not tested: {what}"));
+        for note in warnings.iter().chain(doubts).map(|warning| format!("warning: {warning}")).chain(unchecked) {
+            if printed.len() < NOTES_MAX && printed.insert(note.clone()) {
+                // Unlike the output of `eprintln!`, this line is shown even if the test passes.
+                writeln!(std::io::stderr(), "tribunal: {note}").ok();
+            }
         }
         batch.add(&Batch::of(&ran.outcome));
         ControlFlow::Continue(())

@@ -51,7 +51,7 @@ const LEADERS: u32 = 3;
 ///
 /// The faults target the scenario's partition leaders, brokers, controller and clients, and every fault ends before the run does.
 /// If the scenario has services ([`ScenarioBuilder::service`](crate::ScenarioBuilder::service)), client faults target only the
-/// services.
+/// services, and link faults also target the links between them.
 ///
 /// The scenario keeps its existing faults. The generated faults stay within what Kafka tolerates, so the scenario should still pass
 /// [`check_seeds`](super::check_seeds).
@@ -210,7 +210,10 @@ impl Targets {
         let replicas =
             replicated.take(1).map(|topic| [format!("leader({}-0)", topic.name), format!("followers({}-0)", topic.name)]);
         let reached = partitions.first().map_or_else(|| "b1".to_owned(), |partition| format!("leader({partition})"));
-        let links = replicas.chain(clients.iter().map(|client| [client.clone(), reached.clone()]));
+        // Any service may be a dependency of any other service.
+        let services = || scenario.services.iter().map(|service| service.setup.name.clone());
+        let calls = services().flat_map(|from| services().map(move |to| [from.clone(), to])).filter(|[from, to]| from != to);
+        let links = replicas.chain(calls).chain(clients.iter().map(|client| [client.clone(), reached.clone()]));
         let keeps_two = !scenario.topics.is_empty() && scenario.topics.iter().all(|topic| min_insync_replicas(scenario, topic) > 1);
         Self {
             links: links.collect(),

@@ -60,8 +60,8 @@ impl Link {
             Role::Admin => KafkaClient::admin(client_id),
         };
         let kafka = kafka.ok_or_else(|| {
-            let why = "this code is not running in a simulated service: run it with `tribunal::service`, or build without the \
-                       `simulation` feature";
+            let why = "this code is not running in a simulated service: run it with `tribunal::service`, and create clients in its \
+                       tasks or `spawn_blocking` closures instead of in `thread::spawn`";
             KafkaError::ClientCreation(why.to_owned())
         })?;
         if role != Role::Admin {

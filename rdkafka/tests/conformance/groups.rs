@@ -39,6 +39,13 @@ case! { the_consumer_protocol_revokes_only_what_moves(kafka) {
     second_member_joins(kafka, KIP_848).await;
 } => ["assign 3", "revoke 1", "assign 0", "3", "revoke 2"] }
 
+case! { members_with_the_same_client_id_share_the_partitions(kafka) {
+    let members = [(); 2].map(|()| kafka.consumer(KIP_848));
+    members.iter().for_each(|member| member.subscribe(&["wide"]).unwrap());
+    tokio::join!(read(&members[0], 7_000), read(&members[1], 7_000));
+    kafka.show(members.map(|member| member.assignment().unwrap().count()).iter().product::<usize>());
+} => ["2"] }
+
 /// A context that starts every partition at offset 3, as if the offsets were kept in a database.
 struct FromDatabase;
 

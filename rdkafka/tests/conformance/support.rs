@@ -11,6 +11,7 @@ use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext, Rebalance, Stre
 use rdkafka::error::{KafkaError, KafkaResult};
 use rdkafka::message::{BorrowedMessage, DeliveryResult};
 use rdkafka::producer::{BaseProducer, FutureProducer, FutureRecord, ProducerContext};
+use rdkafka::topic_partition_list::TopicPartitionListElem;
 use rdkafka::{ClientConfig, ClientContext, Message, Offset, TopicPartitionList};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
@@ -111,7 +112,7 @@ pub fn list(partitions: &[(&str, i32, Offset)]) -> TopicPartitionList {
 
 pub fn offsets(list: KafkaResult<TopicPartitionList>) -> String {
     let describe =
-        |list: TopicPartitionList| format!("{:?}", list.elements().iter().map(|element| element.offset()).collect::<Vec<_>>());
+        |list: TopicPartitionList| format!("{:?}", list.elements().iter().map(TopicPartitionListElem::offset).collect::<Vec<_>>());
     list.map_or_else(|error| short(&error), describe)
 }
 

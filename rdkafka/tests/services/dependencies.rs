@@ -1,5 +1,7 @@
 //! Tests the state of a dependency, the faults that affect it and the checks of its state.
 
+use proptest::strategy::{Strategy, ValueTree};
+use proptest::test_runner::TestRunner;
 use tokio::time::{Instant, sleep, sleep_until};
 use tribunal::service::{DependencyError, Env, ServiceTrial};
 use tribunal::{FailureKind, service};
@@ -88,4 +90,32 @@ fn a_check_of_an_unused_dependency_or_of_a_misspelled_topic_does_not_pass() {
     assert_eq!(misspelled.run(&scenario(&[], &[]), 0).failure_kinds, [FailureKind::WrongState]);
     let unchecked = with_counter(service("a", program)).run(&scenario(&[], &[]), 0).outcome.verdict;
     assert!(unchecked.not_tested.iter().any(|what| what.starts_with("the state of `db`")), "{:?}", unchecked.not_tested);
+}
+
+#[test]
+fn a_request_that_times_out_is_still_executed_unless_it_was_lost() {
+    let program = async |env: Env, log: Log<_>| {
+        write_order().await;
+        sleep(ms(1_500)).await;
+        assert!(tokio::time::timeout(ms(300), increment(&env)).await.is_err());
+        sleep(ms(5_000)).await;
+        log.add(increment(&env).await);
+    };
+    for (fault, count) in [
+        ("pause = 'db', resume-after = '3s'", 2),
+        ("delay = { from = 'a', to = 'db', by = '700ms' }, heal-after = '3s'", 2),
+        ("cut = ['a', 'db'], heal-after = '3s'", 1),
+    ] {
+        let (log, _) = observe(&scenario(&["a", "db"], &[&format!("at = '1s', {fault}")]), program, with_counter);
+        assert_eq!(log, [Ok(count)], "{fault}");
+    }
+}
+
+#[test]
+fn generated_faults_reach_the_link_to_a_dependency() {
+    let faults = tribunal::testing::faults_of(&scenario(&["a", "db"], &[]), &[tribunal::scenario::ChaosKind::Cut]);
+    let mut runner = TestRunner::deterministic();
+    let mut generated =
+        std::iter::repeat_with(|| faults.new_tree(&mut runner).expect("the strategy has no filter").current()).take(30);
+    assert!(generated.any(|scenario| scenario.faults.iter().any(|fault| fault.text.contains("cut a | db"))));
 }

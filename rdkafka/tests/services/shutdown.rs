@@ -49,7 +49,7 @@ fn a_service_without_a_handler_is_killed_immediately() {
     let program = async |env: Env, log: Log<u32>| {
         log.add(env.incarnation());
         write_order().await;
-        std::future::pending().await
+        std::future::pending::<()>().await;
     };
     let (log, run) = observe(&shutdown(), program, |trial| trial);
     assert_eq!((log, kills(&run)), (vec![1, 2], vec![5_000]));
@@ -73,4 +73,15 @@ fn a_loop_of_blocking_polls_sees_the_signal_and_leaves_its_group() {
     };
     let (log, run) = observe(&shutdown(), program, |trial| trial);
     assert_eq!((log, kills(&run), run.failures), (vec![(1, 1), (2, 1)], vec![], vec![]));
+}
+
+#[test]
+fn a_shutdown_that_has_not_finished_when_the_run_ends_is_a_warning() {
+    let program = async |env: Env, _: Log<()>| {
+        let _ignored = env.shutdown_signal();
+        write_order().await;
+        std::future::pending::<()>().await;
+    };
+    let (_, run) = observe(&shutdown(), program, |trial| trial);
+    assert_eq!(run.outcome.verdict.warnings, ["`a` had not returned after its shutdown signal when the run ended"]);
 }

@@ -30,7 +30,12 @@ impl KafkaConsumer {
 
     /// Starts joining the group with the member ID that the consumer keeps for its lifetime.
     pub(super) fn begin_joining(&mut self, cx: &Context<'_>) {
-        let id = own_member_id(&self.setup.name, cx.incarnation());
+        let name = match self.connections.purpose().service_client() {
+            // The consumers of services are named after their `client.id`, which need not be unique.
+            Some(client) => &format!("{}-{}-{client}", self.setup.name, self.setup.process),
+            None => &self.setup.name,
+        };
+        let id = own_member_id(name, cx.incarnation());
         if let Some(member) = self.consumer_member() {
             member.id = id;
             member.become_joining();
