@@ -360,12 +360,11 @@ fn gather(seeds: Range<u64>, one: &(dyn Fn(u64) -> ServiceOutcome + Sync)) -> Ba
     let (mut batch, mut printed) = (Batch::default(), BTreeSet::new());
     explore(&Plan::of(seeds), one, |_, ran| {
         // A batch holds no verdicts, so these notes would otherwise be lost.
-        let Verdict { warnings, doubts, not_tested, .. } = &ran.outcome.verdict;
-        let unchecked = not_tested.iter().filter(|_| doubts.is_empty()).map(|what| format!("not tested: {what}"));
-        for note in warnings.iter().chain(doubts).map(|warning| format!("warning: {warning}")).chain(unchecked) {
+        let Verdict { warnings, doubts, .. } = &ran.outcome.verdict;
+        for note in warnings.iter().chain(doubts) {
             if printed.len() < NOTES_MAX && printed.insert(note.clone()) {
                 // Unlike the output of `eprintln!`, this line is shown even if the test passes.
-                writeln!(std::io::stderr(), "tribunal: {note}").ok();
+                writeln!(std::io::stderr(), "tribunal: warning: {note}").ok();
             }
         }
         batch.add(&Batch::of(&ran.outcome));
