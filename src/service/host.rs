@@ -92,7 +92,9 @@ pub(super) struct Host {
 /// Tracks which service is currently running.
 #[derive(Debug, Default)]
 struct Progress {
-    name: Option<String>,
+    /// The name of the service that ran last.
+    name: String,
+    is_running: bool,
     /// A counter that increases whenever service code starts or stops running.
     number: u64,
     /// The number of `spawn_blocking` closures in the batch that is currently running. The watchdog gives each closure the same
@@ -176,8 +178,8 @@ fn watch(batches: &Receiver<Vec<LocatedEvent>>, running: &Mutex<Progress>, obser
                 let running = locked(running);
                 looks = if running.number == number { looks + 1 } else { 0 };
                 number = running.number;
-                if looks >= PATIENCE * running.closures.max(1) && running.name.is_some() {
-                    return running.name.clone();
+                if looks >= PATIENCE * running.closures.max(1) && running.is_running {
+                    return Some(running.name.clone());
                 }
             }
         }
@@ -412,8 +414,9 @@ impl Host {
 
     fn note_running(&self, slot: Option<&Slot>, closures: usize) {
         let mut progress = locked(&self.progress);
-        let number = progress.number + 1;
-        *progress = Progress { name: slot.map(|slot| slot.service.name.clone()), number, closures };
+        // This method is called twice per simulated millisecond, so it must not allocate.
+        slot.into_iter().for_each(|slot| progress.name.clone_from(&slot.service.name));
+        (progress.is_running, progress.number, progress.closures) = (slot.is_some(), progress.number + 1, closures);
     }
 
     /// Runs the simulation until `awaited` occurs or the service's monotonic clock reaches `deadline`, without running any other

@@ -53,7 +53,11 @@ impl Program {
 
     /// Polls the main future if it has been woken.
     pub(super) fn poll(&mut self, runtime: &Waker) -> Poll<ProgramEnd> {
-        *self.alarm.runtime.lock().unwrap_or_else(PoisonError::into_inner) = Some(runtime.clone());
+        let mut known = self.alarm.runtime.lock().unwrap_or_else(PoisonError::into_inner);
+        if !known.as_ref().is_some_and(|known| known.will_wake(runtime)) {
+            *known = Some(runtime.clone());
+        }
+        drop(known);
         if !self.alarm.is_awake.swap(false, Ordering::AcqRel) {
             return Poll::Pending;
         }
