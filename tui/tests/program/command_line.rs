@@ -584,3 +584,12 @@ fn a_search_goes_on_where_it_was_killed() {
     let refused = tribunal(&["explore", "08-cut-leader", "--seeds", "0..4", "--results", &path]);
     assert!(status(&refused) == 2 && printed(&refused).contains("a different search"), "{}", printed(&refused));
 }
+
+#[test]
+fn a_completion_script_names_the_commands_and_their_options() {
+    for shell in ["bash", "zsh", "fish", "powershell"] {
+        let script = printed(&tribunal(&["completions", shell]));
+        assert!(script.contains("explore") && script.contains("until-failure"), "{shell}");
+    }
+    assert_eq!(status(&tribunal(&["completions", "dos"])), 2);
+}
