@@ -60,7 +60,8 @@ impl PlainText {
             Event::End(TagEnd::List(_)) if !self.prefixes.is_empty() => {}
             Event::End(TagEnd::Paragraph | TagEnd::List(_)) => self.end_block(),
             Event::End(TagEnd::CodeBlock) => {
-                self.output += &std::mem::take(&mut self.inline);
+                let indent: String = self.prefixes.iter().map(|(_, later)| later.as_str()).collect();
+                self.output.extend(std::mem::take(&mut self.inline).lines().map(|line| format!("{indent}{line}\n")));
                 self.end_block();
             }
             Event::End(TagEnd::Heading(level)) => self.end_heading(if level == HeadingLevel::H1 { "=" } else { "-" }),

@@ -57,7 +57,10 @@ mod tests {
         assert_eq!(words("it#is one"), ["it#is", "one"]);
         assert_eq!(words("a b \\\r"), ["a", "b"]);
         for (line, quote) in [("a \"it's", '"'), ("a 'b\"", '\'')] {
-            assert_eq!(split(line).expect_err("a quote is open").to_string(), format!("missing closing quote ({quote})"));
+            assert_eq!(
+                split(line).expect_err("a quote is open").to_string(),
+                format!("ERROR INVALID_REQUEST: missing closing quote ({quote})")
+            );
         }
         assert!(words("   ").is_empty());
     }
