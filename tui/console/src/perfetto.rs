@@ -131,7 +131,7 @@ impl Slices<'_> {
         }
         match fact {
             WorldFact::ProcessStarted { .. } | WorldFact::ProcessResumed {} => {
-                self.end(event.process, SliceKind::Stopped, event.at)
+                self.end(event.process, SliceKind::Stopped, event.at);
             }
             WorldFact::ProcessPaused {} => self.begin(event, SliceKind::Stopped, "not running".to_owned(), self.words(event)),
             _ if fact.is_end_of_process() => {

@@ -211,7 +211,7 @@ impl Serve {
             if control.is_some_and(|control| !control.obey(session)) {
                 return Ok(());
             }
-            while let Some(line) = lines.next() {
+            while let Some(line) = lines.next_line() {
                 if !Self::take(line, session, lines)? {
                     return Ok(());
                 }

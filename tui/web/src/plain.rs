@@ -67,7 +67,7 @@ impl PlainText {
             Event::End(TagEnd::Heading(level)) => self.end_heading(if level == HeadingLevel::H1 { "=" } else { "-" }),
             Event::Start(Tag::TableHead | Tag::TableRow) => self.table.push(Vec::new()),
             Event::End(TagEnd::TableCell) => {
-                self.table.last_mut().into_iter().for_each(|row| row.push(std::mem::take(&mut self.inline)))
+                self.table.last_mut().into_iter().for_each(|row| row.push(std::mem::take(&mut self.inline)));
             }
             Event::End(TagEnd::Table) => {
                 self.output.extend(table(&std::mem::take(&mut self.table)).iter().map(|line| format!("{line}\n")));

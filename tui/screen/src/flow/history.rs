@@ -548,7 +548,7 @@ impl HistoryBuilder<'_> {
             }
             NetworkFact::AccessDenied { client, .. } => self.set_problem(*client, event.step, "denied"),
             NetworkFact::LoginRefused { client, .. } | NetworkFact::TokenRefused { client, .. } => {
-                self.set_problem(*client, event.step, "rejected")
+                self.set_problem(*client, event.step, "rejected");
             }
             _ => {}
         }

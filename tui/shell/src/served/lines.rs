@@ -82,7 +82,7 @@ impl ConsoleLines {
         self.prompts.is_some()
     }
 
-    pub fn next(&mut self) -> Option<ConsoleLine> {
+    pub fn next_line(&mut self) -> Option<ConsoleLine> {
         self.lines.as_ref().and_then(|lines| lines.try_recv().ok())
     }
 

@@ -96,7 +96,7 @@ lesson = { title = "<i>\u001b[31m", layers = ["keys", "group"] }
 "#;
     let scenario = &Scenario::read(hostile, "text.toml").expect("the scenario is valid");
     let trace = &trace(scenario);
-    let svg = &Scene::of_flows(&[FlowRun { trace, scenario, is_as_written: true, selected: None }], SceneForm::File)[0].svg;
+    let svg = &Scene::of_flows(&[FlowRun { trace, scenario, is_as_written: true, selected: None }], SceneForm::File).remove(0).svg;
     assert!(
         svg.contains("&lt;b&gt;&amp;") && !svg.contains("<b>") && !svg.contains("<i>") && !svg.contains(['\u{1b}', '\u{202e}'])
     );

@@ -139,7 +139,7 @@ fn transfers(flow: &Flow, events: &[Event], current: &FlowStep) -> Vec<Transfer>
             Fact::Log(LogFact::RecordsReplicated { partition, batch, .. }) => {
                 let records = batch.records.iter().take(CURRENT_MAX);
                 records.for_each(|record| {
-                    add(partition, broker.map(RecordRoute::Replicate), Some(record.offset), Some(record.digest))
+                    add(partition, broker.map(RecordRoute::Replicate), Some(record.offset), Some(record.digest));
                 });
             }
             Fact::Client(ClientFact::SendInvoked { partition, record, .. }) => {
