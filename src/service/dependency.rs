@@ -16,8 +16,8 @@ use super::{Ending, StoredRecord};
 use crate::check::account::applications::Applications;
 use crate::ids::{Incarnation, ProcessId};
 use crate::scenario::Scenario;
-use crate::trial::verdict::{FailureReason, Verdict};
-use crate::{Duration, FailureKind};
+use crate::time::Duration;
+use crate::trial::verdict::{FailureKind, FailureReason, Verdict};
 
 /// The time that a request or a response travels if no fault delays it.
 const LATENCY: Duration = Duration::from_millis(1);

@@ -140,7 +140,11 @@ impl Tasks {
             if passed > Duration::ZERO {
                 tokio::time::advance(std::time::Duration::from_micros(passed.0)).await;
             }
-            run_listeners();
+            // Most ticks fire no timer. Waiting for the runtime to park would double their cost.
+            let has_work = run_listeners() || program.as_ref().is_some_and(Program::is_awake) || may_have_tasks(runtime);
+            if !has_work && !(running.is_alive() && closures.run(&before_closures)) {
+                return;
+            }
             loop {
                 let mut waits = pin!(idle.wait());
                 poll_fn(|task| {
@@ -172,6 +176,15 @@ impl Tasks {
         // Dropping the runtime would wait for its blocking threads, which are released only afterward.
         self.runtime.shutdown_background();
     }
+}
+
+/// Returns `false` if no spawned task is ready to run.
+fn may_have_tasks(runtime: &Runtime) -> bool {
+    let metrics = runtime.metrics();
+    #[cfg(tokio_unstable)]
+    return metrics.global_queue_depth() + metrics.worker_local_queue_depth(0) > 0;
+    #[cfg(not(tokio_unstable))]
+    return metrics.num_alive_tasks() > 0;
 }
 
 /// Advances tokio's clock from inside a blocking call. Tokio's `advance` moves the clock on the first poll, so its future does not

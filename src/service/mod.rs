@@ -132,7 +132,7 @@ impl Env {
 /// Panics if called outside a service.
 pub fn sleep(duration: std::time::Duration) {
     let here = shared::Here::get().expect("`tribunal::service::sleep` must be called by a simulated service");
-    here.block(calls::Awaited::Time, Some(crate::Duration(u64::try_from(duration.as_micros()).unwrap_or(u64::MAX))));
+    here.block(calls::Awaited::Time, Some(crate::time::Duration(u64::try_from(duration.as_micros()).unwrap_or(u64::MAX))));
 }
 
 /// A type that a service function can return: `()`, a `Result` or `!`.

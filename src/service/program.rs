@@ -51,6 +51,10 @@ impl Program {
         Self { running, alarm: Arc::new(alarm) }
     }
 
+    pub(super) fn is_awake(&self) -> bool {
+        self.alarm.is_awake.load(Ordering::Acquire)
+    }
+
     /// Polls the main future if it has been woken.
     pub(super) fn poll(&mut self, runtime: &Waker) -> Poll<ProgramEnd> {
         let mut known = self.alarm.runtime.lock().unwrap_or_else(PoisonError::into_inner);
