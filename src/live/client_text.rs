@@ -1,7 +1,7 @@
-//! Formats the records and consumers of a live session as TOML entries for a scenario file.
+//! Converts the records and consumers of a live session to scenario keys.
 
-use super::script::quoted;
 use crate::event::TransactionCall;
+use crate::scenario::{Document, Literal, ScenarioError};
 
 /// A record to send.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,12 +32,6 @@ pub struct ReaderText {
     pub is_slow: bool,
 }
 
-/// Formats the `config` key, or returns `None` if the configuration is empty.
-pub(super) fn config_key(config: &[(String, String)]) -> Option<String> {
-    let pairs = config.iter().map(|(key, value)| format!("{} = {}", quoted(key), quoted(value)));
-    (!config.is_empty()).then(|| format!("config = {{ {} }}", pairs.collect::<Vec<_>>().join(", ")))
-}
-
 /// Returns the name of a transaction API call, as written in a scenario's `call` key.
 ///
 /// # Panics
@@ -54,36 +48,26 @@ pub(super) fn call_word(call: TransactionCall) -> &'static str {
 }
 
 impl RecordText {
-    pub(super) fn as_keys(&self) -> String {
-        let text = |key: &str, value: &Option<String>| value.as_ref().map(|value| format!("{key} = {}", quoted(value)));
-        let header = |(key, value): &(String, String)| format!("{{ key = {}, value = {} }}", quoted(key), quoted(value));
-        let headers: Vec<_> = self.headers.iter().map(header).collect();
-        let keys = [
-            text("key", &self.key),
-            text("value", &self.value),
-            self.partition.map(|partition| format!("partition = {partition}")),
-            (!headers.is_empty()).then(|| format!("headers = [{}]", headers.join(", "))),
-        ];
-        keys.into_iter().flatten().collect::<Vec<_>>().join(", ")
+    pub(super) fn keys(&self) -> Document {
+        let headers: Vec<_> = self.headers.iter().map(|(key, value)| Document::of("key", key).with("value", value)).collect();
+        Document::default()
+            .with_some("key", self.key.as_ref())
+            .with_some("value", self.value.as_ref())
+            .with_some("partition", self.partition)
+            .with_some("headers", (!headers.is_empty()).then_some(headers))
     }
 }
 
 impl ReaderText {
-    pub(super) fn as_keys(&self) -> Vec<String> {
-        let mut keys = Vec::new();
-        match &self.group {
-            Some(group) => {
-                keys.push(format!("group = {}", quoted(group)));
-                keys.push(format!("topics = [{}]", quoted(&self.topic)));
-            }
+    pub(super) fn keys(&self) -> Result<Document, ScenarioError> {
+        let keys = match &self.group {
+            Some(group) => Document::of("group", group).with("topics", vec![&self.topic]),
             None => {
-                let partitions = self.partitions.iter().map(|number| quoted(&format!("{}-{number}", self.topic)));
-                keys.push(format!("assign = [{}]", partitions.collect::<Vec<_>>().join(", ")));
+                Document::of("assign", self.partitions.iter().map(|number| format!("{}-{number}", self.topic)).collect::<Vec<_>>())
             }
-        }
-        keys.extend(self.from.as_ref().map(|from| format!("from = {from}")));
-        keys.extend(self.is_slow.then(|| "processing = { per-record = \"1ms\" }".to_owned()));
-        keys.extend(config_key(&self.config));
-        keys
+        };
+        let from = self.from.as_ref().map(|from| Literal::parse(from, "from")).transpose()?;
+        let processing = self.is_slow.then(|| Document::of("per-record", "1ms"));
+        Ok(keys.with_some("from", from).with_some("processing", processing).with_config(&self.config))
     }
 }

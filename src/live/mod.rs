@@ -4,8 +4,8 @@
 //! until the command completes. No simulated time passes between commands, and two commands never share a timestamp.
 //!
 //! Invariant: a saved session ([`Live::save`]) is a scenario that produces the same events with the same seed, except for the
-//! scenario text in `RunStarted`. To guarantee this, each command is appended to the scenario text and parsed by the scenario
-//! reader before it is executed. Each client also gets an explicit `number`, assigned in start order.
+//! scenario text in `RunStarted`. To guarantee this, each command is added to the session's [`Document`] and validated by the
+//! scenario reader before it is executed. Each client also gets an explicit `number`, assigned in start order.
 
 mod client_text;
 mod cluster_text;
@@ -27,11 +27,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::error::ErrorCode;
-use crate::event::{ClientFact, Event, Fact, FaultFact, Names, SentRecord};
+use crate::event::{ClientFact, Event, Fact, Names, SentRecord};
 use crate::ids::{BrokerId, BrokerSet, Digest, Offset, ProcessId, Step, TopicPartition};
 use crate::protocol::Response;
 use crate::record::{Record, RecordBatch};
-use crate::scenario::{DURATION_MAX, Scenario, ScenarioError, When, without_passwords};
+use crate::scenario::{DURATION_MAX, Document, Scenario, ScenarioError, When, without_passwords};
 use crate::sim::disk::SimDisk;
 use crate::sim::report::FaultEffect;
 use crate::sim::world::{LocatedEvent, World};
@@ -39,7 +39,6 @@ use crate::time::{Duration, Instant, Timestamp};
 
 pub use client_text::{ReaderText, RecordText};
 pub use cluster_text::ClusterText;
-use fault_text::has_table_header;
 use members::LiveMembers;
 pub use observed::Halt;
 use observed::Observed;
@@ -124,13 +123,13 @@ impl Live {
 
     /// Starts the cluster that `cluster` defines for external clients. Returns an error if the definition is invalid.
     pub fn start_cluster(seed: u64, cluster: ClusterText) -> Result<Self, ScenarioError> {
-        Self::run(SessionScript::of_cluster(seed, cluster), Some(Vec::new()))
+        Self::run(SessionScript::of_cluster(seed, cluster)?, Some(Vec::new()))
     }
 
     fn run(mut script: SessionScript, early: Option<Vec<LocatedEvent>>) -> Result<Self, ScenarioError> {
         let applications = script.add_applications_of_faults();
         let seed = script.seed();
-        let scenario = Scenario::read(&script.whole(DURATION_MAX), "session")?;
+        let scenario = script.whole(DURATION_MAX).read_generated("session")?;
         let mut world = World::new(&scenario, seed, &[], true);
         if early.is_some() {
             world.keep_inputs(&scenario, seed);
@@ -294,10 +293,19 @@ impl Live {
     /// Returns the session as the text of a scenario file.
     #[must_use]
     pub fn save(&self) -> String {
+        without_passwords(self.document().text().to_owned())
+    }
+
+    /// Returns the session as a scenario, or an error if the session exceeds the limits of a scenario.
+    pub fn scenario(&self) -> Result<Scenario, ScenarioError> {
+        self.document().read_generated("session")
+    }
+
+    fn document(&self) -> Document {
         // The scenario reader rejects a fault that ends after the run.
         let end = self.now().max(self.faults_end).0;
         // End the run at the first whole millisecond after the last event.
-        without_passwords(self.script.whole(Duration((end / 1_000 + 1) * 1_000).min(DURATION_MAX)))
+        self.script.whole(Duration((end / 1_000 + 1) * 1_000).min(DURATION_MAX))
     }
 
     /// Runs an admin command in the syntax of `[[admin]]` and waits for the response. An invalid command fails and has no effect.
@@ -322,7 +330,7 @@ impl Live {
     /// Starts a consumer and returns its name and process id. Returns the same errors as [`Live::order`].
     pub fn start_reader(&mut self, reader: &ReaderText) -> Result<(String, ProcessId), ScenarioError> {
         let (id, number) = self.script.next_client('c');
-        let keys = reader.as_keys();
+        let keys = reader.keys()?;
         self.execute(vec![ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number, keys }])?;
         let process = client(number);
         self.reader = Some(process);
@@ -344,7 +352,7 @@ impl Live {
                 Some(format!("choose another name, such as `{free}`")),
             ));
         }
-        self.execute(vec![ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number, keys: reader.as_keys() }])?;
+        self.execute(vec![ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number, keys: reader.keys()? }])?;
         let process = client(number);
         self.members.add(process);
         Ok((id, process))
@@ -362,27 +370,6 @@ impl Live {
         let limit = if has_group { Duration::from_secs(5) } else { Duration::from_millis(1) };
         self.run_for(limit, |event| event.process == process && matches!(&event.fact, Fact::Client(ClientFact::GroupLeft { .. })));
         Ok(())
-    }
-
-    /// Injects a fault immediately. `action` contains the keys of a `[[faults]]` table, one per line and without any times. If
-    /// `ends_by` names the fault's duration key, the fault lasts until [`Live::end_fault`] is called. Returns the same errors as
-    /// [`Live::order`].
-    pub fn fault(&mut self, action: &str, ends_by: Option<&'static str>) -> Result<Struck, ScenarioError> {
-        if has_table_header(action) {
-            let message = "a fault can contain only keys, not a table header such as [[faults]]".to_owned();
-            return Err(limits::mistake(message, Some("inject each fault separately".to_owned())));
-        }
-        let action = self.with_application_names(action);
-        let number = self.script.fault_count();
-        let Some(matched) = self.execute(vec![ScriptEntry::Fault { action, ends_by }])? else {
-            return Ok(Struck { number, was_missed: true, matched: Vec::new() });
-        };
-        let mut was_missed = false;
-        self.run_for(Duration::ZERO, |event| {
-            was_missed |= matches!(event.fact, Fact::Fault(FaultFact::FaultMissed { .. }));
-            false
-        });
-        Ok(Struck { number, was_missed, matched })
     }
 
     /// Returns the effects of each fault so far, indexed by fault number.
@@ -436,8 +423,7 @@ impl Live {
     /// is meant for configuration keys that have no effect on the simulation itself.
     #[must_use]
     pub fn cluster_setting(&self, key: &str) -> Option<String> {
-        let tables: toml::Table = self.script.cluster().tables.parse().ok()?;
-        let value = tables.get("cluster")?.get("config")?.get(key)?;
+        let value = self.script.cluster().tables.get("cluster")?.get("config")?.get(key)?;
         Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned))
     }
 
@@ -538,7 +524,7 @@ impl Live {
         Instant((self.now().0 / 1_000 + 1) * 1_000)
     }
 
-    /// Appends entries to the session's scenario text, parses the text, and schedules the entries in the simulator.
+    /// Adds entries to the session's scenario, validates it, and schedules the entries in the simulator.
     ///
     /// Returns the processes that each fault target matches, or `None` if a fault matches no process. An unmatched fault is removed
     /// from the scenario text, because `tribunal run` would reject a saved scenario that contained it.
@@ -552,7 +538,7 @@ impl Live {
         let size = self.script.size();
         entries.into_iter().for_each(|entry| self.script.add(at, entry));
         self.note_topics();
-        let read = Scenario::read(&self.script.since(at, DURATION_MAX), "session");
+        let read = self.script.since(at, DURATION_MAX).read_generated("session");
         // Remove a rejected entry from the scenario text. Otherwise, the entry would cause every later command to fail.
         let scenario = read.inspect_err(|_| self.script.remove_from(at, size))?;
         if !scenario.faults.is_empty() {

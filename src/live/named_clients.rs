@@ -11,10 +11,10 @@ use crate::scenario::{FaultAction, FaultSpec, Role, Scenario, ScenarioError, Tar
 
 /// Returns the client names that the faults target. A target that selects several consumers is replaced with their names, because
 /// the session does not contain the scenario's `[[consumers]]` tables.
-pub(super) fn resolve(faults: &mut Value, scenario: &Scenario) -> BTreeSet<String> {
+pub(super) fn resolve(faults: &mut [Value], scenario: &Scenario) -> BTreeSet<String> {
     let declared: BTreeSet<String> = names(scenario).collect();
     let mut named = BTreeSet::new();
-    let tables = faults.as_array_mut().into_iter().flatten().filter_map(Value::as_table_mut);
+    let tables = faults.iter_mut().filter_map(Value::as_table_mut);
     for side in tables.flat_map(sides) {
         let written = side.as_array().map_or(std::slice::from_ref(&*side), Vec::as_slice);
         let written: Vec<&str> = written.iter().filter_map(Value::as_str).collect();

@@ -10,11 +10,11 @@ use std::panic::Location;
 use std::path::Path;
 
 use super::Live;
-use super::script::{ClientTable, ScriptEntry};
+use super::script::ScriptEntry;
 use crate::broker::Broker;
 use crate::event::{Event, RunFacts};
 use crate::ids::{ProcessId, Step};
-use crate::scenario::{AnswerSpec, DURATION_MAX, FaultSpec, Scenario, ScenarioError};
+use crate::scenario::{AnswerSpec, DURATION_MAX, Document, FaultSpec, Scenario};
 use crate::sim::world::World;
 use crate::time::{Duration, Instant};
 use crate::trace::TraceError;
@@ -96,7 +96,7 @@ impl Live {
 
     /// Rebuilds the contents of the session's first event to include the clients and faults that were added later.
     fn run_facts(&self) -> Result<RunFacts, String> {
-        run_facts(&self.save(), self.seed()).map_err(|mistake| mistake.to_string())
+        self.scenario().map(|scenario| run_facts(&scenario, self.seed())).map_err(|mistake| mistake.to_string())
     }
 
     /// Returns whether the session has ended, either because an assertion failed or because it reached the maximum duration or
@@ -191,26 +191,24 @@ impl Live {
         self.script.set_topics(topics.collect());
     }
 
-    /// Replaces each `client.id` in a fault's TOML with the client's name in the scenario. A client that has not yet connected gets
+    /// Replaces each `client.id` in a fault with the client's name in the scenario. A client that has not yet connected gets
     /// its simulated process early, so that the fault can affect its first request.
-    pub(super) fn with_application_names(&mut self, action: &str) -> String {
-        let Some(mut gate) = self.gate.take() else { return action.to_owned() };
-        let mut text = action.to_owned();
-        for wanted in targets_of(action) {
-            if self.script.cluster().places.iter().any(|place| wanted.split('/').next() == Some(place)) {
-                continue;
+    pub(super) fn use_application_names(&mut self, action: &mut Document) {
+        let Some(mut gate) = self.gate.take() else { return };
+        action.change_strings(|key, text| {
+            let is_target = ["crash", "pause", "cut", "from", "to"].contains(&key);
+            let wanted = if is_target { text } else { client_of_response(key, text)? };
+            let is_place = self.script.cluster().places.iter().any(|place| wanted.split('/').next() == Some(place));
+            if is_place || self.is_named_up(wanted).is_some() {
+                return None;
             }
-            let is_known = self.is_named_up(&wanted).is_some();
-            if !self.applications.contains_key(&wanted) && !is_known && is_application(&wanted) {
-                gate.admit(&wanted, self.admit(&wanted));
+            if !self.applications.contains_key(wanted) && is_application(wanted) {
+                gate.admit(wanted, self.admit(wanted));
             }
-            if let Some((name, _)) = self.applications.get(&wanted).filter(|_| !is_known) {
-                text = text.replace(&format!("\"{wanted}\""), &format!("\"{name}\""));
-                text = with_client_of_answer(&text, &wanted, name);
-            }
-        }
+            let (name, _) = self.applications.get(wanted)?;
+            Some(if is_target { name.clone() } else { with_client(text, wanted, name) })
+        });
         self.gate = Some(gate);
-        text
     }
 
     /// Assigns a process to an external client. If the session cannot hold another client, the external client shares the admin
@@ -223,15 +221,14 @@ impl Live {
         let at = Instant(self.next_command_time().0.max(self.last_command_at.plus(Duration::from_millis(1)).0));
         let (id, number) = self.script.next_named(name);
         let text_name = id.clone();
-        let keys = vec!["do = []".to_owned()];
-        let entry = [ScriptEntry::Client { table: ClientTable::Consumers, id, number, keys }];
+        let entry = [ScriptEntry::application(id, number)];
         let size = self.script.size();
         if super::limits::check(&self.script, at, &entry).is_err() {
             return self.admin;
         }
         entry.into_iter().for_each(|entry| self.script.add(at, entry));
         self.note_topics();
-        let Ok(scenario) = Scenario::read(&self.script.since(at, DURATION_MAX), "session") else {
+        let Ok(scenario) = self.script.since(at, DURATION_MAX).read_generated("session") else {
             self.script.remove_from(at, size);
             return self.admin;
         };
@@ -243,47 +240,15 @@ impl Live {
     }
 }
 
-/// Returns the process names in a fault's TOML, considering only the keys that can target clients.
-fn targets_of(action: &str) -> Vec<String> {
-    fn strings(value: &toml::Value, into: &mut Vec<String>) {
-        match value {
-            toml::Value::String(text) => into.push(text.clone()),
-            toml::Value::Array(items) => items.iter().for_each(|item| strings(item, into)),
-            // In a link's table, only `from` and `to` contain process names. The table's other keys hold times and message types.
-            toml::Value::Table(table) => {
-                ["from", "to"].iter().filter_map(|key| table.get(*key)).for_each(|value| strings(value, into));
-            }
-            _ => {}
-        }
-    }
-    let mut found = Vec::new();
-    if let Ok(table) = action.parse::<toml::Table>() {
-        ["crash", "pause", "cut", "loss", "delay", "duplicate"]
-            .iter()
-            .filter_map(|key| table.get(*key))
-            .for_each(|value| strings(value, &mut found));
-        let answer = response_fault(&table);
-        found.extend(answer.and_then(AnswerSpec::client_in).map(str::to_owned));
-    }
-    found
-}
-
-/// Returns the value of a fault's `response` key, which was called `answer` in earlier releases.
-pub(super) fn response_fault(fault: &toml::Table) -> Option<&str> {
-    fault.get("response").or_else(|| fault.get("answer"))?.as_str()
+/// Returns the client that a response fault selects, if `key` is `response` or its former name `answer`.
+pub(super) fn client_of_response<'t>(key: &str, text: &'t str) -> Option<&'t str> {
+    AnswerSpec::client_in(text).filter(|_| matches!(key, "response" | "answer"))
 }
 
 /// Renames the client in a response fault's `client=` filter.
-pub(super) fn with_client_of_answer(action: &str, client: &str, name: &str) -> String {
+pub(super) fn with_client(response: &str, client: &str, name: &str) -> String {
     let (old, new) = (format!("client={client}"), format!("client={name}"));
-    let mut parts = action.split(&old);
-    let mut renamed = parts.next().unwrap_or_default().to_owned();
-    for rest in parts {
-        // Do not replace a name that is only the prefix of a longer name.
-        renamed += if rest.starts_with([',', '"', '\'']) { &new } else { &old };
-        renamed += rest;
-    }
-    renamed
+    response.split(',').map(|part| part.replace(&old, if part.trim() == old { &new } else { &old })).collect::<Vec<_>>().join(",")
 }
 
 /// Returns whether `name` could be a `client.id` rather than a server or a role.
@@ -292,8 +257,7 @@ fn is_application(name: &str) -> bool {
     !name.is_empty() && !is_server && !crate::scenario::is_reserved(name) && !name.contains(['(', '"', '\\', '*'])
 }
 
-/// Builds the contents of the first event for a session with the given scenario text. Returns an error if the text is invalid.
-pub(super) fn run_facts(text: &str, seed: u64) -> Result<RunFacts, ScenarioError> {
-    let scenario = Scenario::read(text, "session")?;
-    Ok(World::new(&scenario, seed, &[], true).run_facts(&scenario, seed))
+/// Builds the contents of the first event for a session with the given scenario.
+pub(super) fn run_facts(scenario: &Scenario, seed: u64) -> RunFacts {
+    World::new(scenario, seed, &[], true).run_facts(scenario, seed)
 }

@@ -288,7 +288,7 @@ fn read(text: &str) -> Result<Scenario, String> {
 
 /// Builds a session's trace from its events and its final scenario text.
 fn trace_of(events: &[LocatedEvent], text: &str, seed: u64) -> Result<Trace, String> {
-    let run = run_facts(text, seed).map_err(|mistake| mistake.message)?;
+    let run = run_facts(&read(text)?, seed);
     let (Some((first, source)), Some((last, _))) = (events.first(), events.last()) else {
         return Err("the recording contains no events".to_owned());
     };

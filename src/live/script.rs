@@ -1,44 +1,48 @@
-//! Formats the commands of a live session as a scenario file.
+//! Collects the commands of a live session into a scenario.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 
 use super::cluster_text::ClusterText;
-use super::outside::with_client_of_answer;
+use super::outside::{client_of_response, with_client};
 use crate::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::ids::ProcessId;
-use crate::scenario::{AnswerSpec, is_reserved, time_text};
+use crate::scenario::{Document, Literal, ScenarioError, is_reserved};
 use crate::time::{Duration, Instant};
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub(super) enum ScriptEntry {
     /// The `do` value of an `[[admin]]` table.
     Admin(String),
-    /// A new client. Each element of `keys` is a line of TOML.
-    Client { table: ClientTable, id: String, number: usize, keys: Vec<String> },
+    /// A new client.
+    Client { table: ClientTable, id: String, number: usize, keys: Document },
     /// An entry in a client's `send` or `do` list, excluding the time at which it runs.
-    Call { id: String, call: String },
+    Call { id: String, call: Document },
     /// An entry in a transactional producer's `do` list, excluding the time at which it runs.
-    Transact { id: String, call: String },
+    Transact { id: String, call: Document },
     /// A command that closes a client.
     Close { id: String },
-    /// A fault's TOML keys, excluding its start time and duration. If the fault can be ended, `ends_by` names the key that sets its
+    /// A fault's keys, excluding its start time and duration. If the fault can be ended, `ends_by` names the key that sets its
     /// duration.
-    Fault { action: String, ends_by: Option<&'static str> },
+    Fault { action: Document, ends_by: Option<&'static str> },
 }
 
 /// An upper bound on the size in bytes of an entry's table header, times and key names.
 const ENTRY_OVERHEAD: usize = 200;
 
 impl ScriptEntry {
+    /// Returns the placeholder for an external client, which is a consumer that does nothing.
+    pub(super) fn application(id: String, number: usize) -> Self {
+        Self::Client { table: ClientTable::Consumers, id, number, keys: Document::of("do", Vec::<Document>::new()) }
+    }
+
     /// Returns an upper bound on the bytes that the entry adds to the scenario text.
     pub(super) fn size(&self) -> usize {
         ENTRY_OVERHEAD
             + match self {
-                Self::Admin(command) => quoted(command).len(),
-                Self::Client { id, keys, .. } => id.len() + keys.iter().map(|key| key.len() + 1).sum::<usize>(),
-                Self::Call { call, .. } | Self::Transact { call, .. } => call.len(),
-                Self::Fault { action, .. } => action.len(),
+                Self::Admin(command) => Document::of("do", command).text().len(),
+                Self::Client { id, keys, .. } => id.len() + keys.text().len(),
+                Self::Call { call, .. } | Self::Transact { call, .. } => call.text().len(),
+                Self::Fault { action, .. } => action.text().len(),
                 Self::Close { .. } => 0,
             }
     }
@@ -77,16 +81,16 @@ struct Client {
     number: usize,
     start: Instant,
     stop: Option<Instant>,
-    keys: Vec<String>,
-    calls: Vec<(Instant, String)>,
+    keys: Document,
+    calls: Vec<(Instant, Document)>,
     /// The transaction calls of a transactional producer.
-    transactions: Vec<(Instant, String)>,
+    transactions: Vec<(Instant, Document)>,
 }
 
 #[derive(Clone, Debug)]
 struct Fault {
     at: Instant,
-    action: String,
+    action: Document,
     ends_by: Option<&'static str>,
     end: Option<Instant>,
 }
@@ -96,6 +100,9 @@ struct Fault {
 pub(super) struct SessionScript {
     seed: u64,
     cluster: ClusterText,
+    /// The keys that define the cluster, and the faults that it has from the start.
+    cluster_keys: Document,
+    cluster_faults: Document,
     /// The topics created by external clients, each with its partition count and replication factor.
     topics: Vec<(String, u32, usize)>,
     admin_commands: Vec<(Instant, String)>,
@@ -107,11 +114,12 @@ pub(super) struct SessionScript {
 
 impl SessionScript {
     pub(super) fn new(seed: u64) -> Self {
-        Self::of_cluster(seed, ClusterText::default())
+        Self::of_cluster(seed, ClusterText::default()).expect("the default cluster is valid")
     }
 
-    pub(super) fn of_cluster(seed: u64, cluster: ClusterText) -> Self {
-        Self { seed, cluster, ..Self::default() }
+    pub(super) fn of_cluster(seed: u64, cluster: ClusterText) -> Result<Self, ScenarioError> {
+        let (cluster_keys, cluster_faults) = cluster.documents()?;
+        Ok(Self { seed, cluster, cluster_keys, cluster_faults, ..Self::default() })
     }
 
     pub(super) fn seed(&self) -> u64 {
@@ -161,19 +169,17 @@ impl SessionScript {
     /// allows a fault to affect the client's first request.
     pub(super) fn add_applications_of_faults(&mut self) -> BTreeMap<String, (String, ProcessId)> {
         let mut applications = BTreeMap::new();
-        let faults: toml::Table = self.cluster.faults.parse().unwrap_or_default();
-        let faults = faults.get("faults").and_then(toml::Value::as_array).into_iter().flatten();
-        let answers = faults.filter_map(|fault| super::outside::response_fault(fault.as_table()?));
-        let expected = self.cluster.expected.clone();
-        let clients: BTreeSet<&str> =
-            answers.filter_map(AnswerSpec::client_in).chain(expected.iter().map(String::as_str)).collect();
-        for client in clients {
-            let (id, number) = self.next_named(client);
-            self.cluster.faults = with_client_of_answer(&self.cluster.faults, client, &id);
-            applications.insert(client.to_owned(), (id.clone(), super::client(number)));
-            let keys = vec!["do = []".to_owned()];
-            self.add(Instant::ZERO, ScriptEntry::Client { table: ClientTable::Consumers, id, number, keys });
+        let keys = self.cluster.faults.iter().filter_map(toml::Value::as_table).flatten();
+        let selected = keys.filter_map(|(key, value)| client_of_response(key, value.as_str()?).map(str::to_owned));
+        for client in selected.chain(self.cluster.expected.iter().cloned()).collect::<BTreeSet<_>>() {
+            let (id, number) = self.next_named(&client);
+            applications.insert(client, (id.clone(), super::client(number)));
+            self.add(Instant::ZERO, ScriptEntry::application(id, number));
         }
+        self.cluster_faults.change_strings(|key, text| {
+            let client = client_of_response(key, text)?;
+            applications.get(client).filter(|(name, _)| name != client).map(|(name, _)| with_client(text, client, name))
+        });
         applications
     }
 
@@ -182,9 +188,9 @@ impl SessionScript {
         self.clients.iter().find(|client| client.number == number).map(|client| client.id.as_str())
     }
 
-    /// Returns the name and client number of the producer with exactly these TOML keys, if one exists.
-    pub(super) fn producer_of(&self, keys: &[String]) -> Option<(String, usize)> {
-        let found = self.clients.iter().find(|client| client.table == ClientTable::Producers && client.keys == keys);
+    /// Returns the name and client number of the producer with exactly these keys, if one exists.
+    pub(super) fn producer_of(&self, keys: &Document) -> Option<(String, usize)> {
+        let found = self.clients.iter().find(|client| client.table == ClientTable::Producers && client.keys.text() == keys.text());
         found.map(|client| (client.id.clone(), client.number))
     }
 
@@ -192,8 +198,7 @@ impl SessionScript {
     pub(super) fn has_topic(&self, name: &str) -> bool {
         let creates =
             |command: &str| command.strip_prefix("create-topic ").is_some_and(|rest| rest.split(' ').next() == Some(name));
-        let topic = format!("topic = {}", quoted(name));
-        let is_written = |client: &Client| client.keys.contains(&topic);
+        let is_written = |client: &Client| client.keys.string("topic") == Some(name);
         [OFFSETS_TOPIC, TRANSACTIONS_TOPIC].contains(&name)
             || self.cluster.topics.iter().any(|known| known == name)
             || self.admin_commands.iter().any(|(_, command)| creates(command))
@@ -210,7 +215,7 @@ impl SessionScript {
     }
 
     pub(super) fn fault_count(&self) -> usize {
-        self.cluster.fault_count + self.faults.len()
+        self.cluster.faults.len() + self.faults.len()
     }
 
     /// Adds an entry at time `at`, which must be later than all earlier commands.
@@ -264,56 +269,44 @@ impl SessionScript {
     }
 
     pub(super) fn end_fault(&mut self, number: usize, at: Instant) {
-        let own = number.checked_sub(self.cluster.fault_count);
+        let own = number.checked_sub(self.cluster.faults.len());
         if let Some(fault) = own.and_then(|number| self.faults.get_mut(number)) {
             fault.end = Some(at);
         }
     }
 
-    /// Returns the scenario text for the whole session.
-    pub(super) fn whole(&self, duration: Duration) -> String {
-        self.text(duration, Instant::ZERO)
+    /// Returns the scenario for the whole session.
+    pub(super) fn whole(&self, duration: Duration) -> Document {
+        self.since(Instant::ZERO, duration)
     }
 
-    /// Returns scenario text that declares all clients and topics but includes only the commands at or after `from`.
-    pub(super) fn since(&self, from: Instant, duration: Duration) -> String {
-        self.text(duration, from)
-    }
-
-    fn text(&self, duration: Duration, from: Instant) -> String {
-        let (story, cluster) = (&self.cluster.story, &self.cluster.tables);
-        let mut text = format!(
-            "name = \"session\"\nedition = 2\nstory = {}\nseed = {:#x}\nduration = {}\n{cluster}",
-            quoted(story),
-            self.seed,
-            time(duration)
-        );
-        text += &self.cluster.clocks(std::iter::once("admin").chain(self.clients.iter().map(|client| client.id.as_str())));
+    /// Returns a scenario that declares all clients and topics but includes only the commands at or after `from`.
+    pub(super) fn since(&self, from: Instant, duration: Duration) -> Document {
+        let mut all = Document::of("name", "session")
+            .with("edition", 2)
+            .with("story", &self.cluster.story)
+            .with("seed", Literal::number(format_args!("{:#x}", self.seed)))
+            .with("duration", duration)
+            .and(self.cluster_keys.clone());
+        let clients = std::iter::once("admin").chain(self.clients.iter().map(|client| client.id.as_str()));
+        self.cluster.clocks(clients).for_each(|clock| all.push("clocks", clock));
         // Include the faults from the cluster definition only if `from` is zero, so that each fault is scheduled only once.
         if from == Instant::ZERO {
-            text += &self.cluster.faults;
+            all = all.and(self.cluster_faults.clone());
         }
         for (name, partitions, replicas) in &self.topics {
-            let name = quoted(name);
-            line(
-                &mut text,
-                format_args!("\n[[topics]]\nname = {name}\npartitions = {partitions}\nreplication-factor = {replicas}"),
-            );
+            all.push("topics", Document::of("name", name).with("partitions", *partitions).with("replication-factor", *replicas));
         }
-        // Omit commands earlier than `from`, so that parsing does not slow down as the session grows. Keep the commands that create
-        // partitions, because the scenario parser rejects references to unknown topics and partitions.
+        // Omit commands earlier than `from`, so that reading does not slow down as the session grows. Keep the commands that create
+        // partitions, because the scenario reader rejects references to unknown topics and partitions.
         for (at, command) in self.admin_commands.iter().filter(|(at, command)| *at >= from || makes_partitions(command)) {
-            line(&mut text, format_args!("\n[[admin]]\nat = {}\ndo = {}", moment(*at), quoted(command)));
+            all.push("admin", timed(*at).with("do", command));
         }
         for table in [ClientTable::Producers, ClientTable::Consumers] {
-            for client in self.clients.iter().filter(|client| client.table == table) {
-                client.write(from, &mut text);
-            }
+            self.clients.iter().filter(|client| client.table == table).for_each(|client| all.push(table.word(), client.keys(from)));
         }
-        for fault in self.faults.iter().filter(|fault| fault.at >= from) {
-            fault.write(&mut text);
-        }
-        text
+        self.faults.iter().filter(|fault| fault.at >= from).for_each(|fault| all.push("faults", fault.keys()));
+        all
     }
 
     fn client_mut(&mut self, id: &str) -> Option<&mut Client> {
@@ -322,38 +315,33 @@ impl SessionScript {
 }
 
 impl Client {
-    fn write(&self, from: Instant, text: &mut String) {
-        line(text, format_args!("\n[[{}]]\nid = {}\nnumber = {}", self.table.word(), quoted(&self.id), self.number));
-        line(text, format_args!("start = {}", moment(self.start)));
-        for key in &self.keys {
-            line(text, format_args!("{key}"));
-        }
-        if let Some(stop) = self.stop.filter(|stop| *stop >= from) {
-            line(text, format_args!("stop = {}", moment(stop)));
-        }
-        write_calls(self.table.calls(), self.calls.iter().filter(|(at, _)| *at >= from), text);
+    fn keys(&self, from: Instant) -> Document {
         // Always keep the first call, because a transactional producer with no explicit calls would begin and end transactions
         // automatically.
         let transactions = self.transactions.iter().enumerate().filter(|(index, (at, _))| *index == 0 || *at >= from);
-        write_calls("do", transactions.map(|(_, call)| call), text);
+        Document::of("id", &self.id)
+            .with("number", self.number)
+            .with("start", self.start.since(Instant::ZERO))
+            .and(self.keys.clone())
+            .with_some("stop", self.stop.filter(|stop| *stop >= from).map(|stop| stop.since(Instant::ZERO)))
+            .with_some(self.table.calls(), call_list(self.calls.iter().filter(|(at, _)| *at >= from)))
+            .with_some("do", call_list(transactions.map(|(_, call)| call)))
     }
 }
 
-fn write_calls<'c>(key: &str, calls: impl Iterator<Item = &'c (Instant, String)>, text: &mut String) {
-    let calls: String = calls.map(|(at, call)| format!("    {{ at = {}, {call} }},\n", moment(*at))).collect();
-    if !calls.is_empty() {
-        line(text, format_args!("{key} = [\n{calls}]"));
-    }
+fn call_list<'c>(calls: impl Iterator<Item = &'c (Instant, Document)>) -> Option<Literal> {
+    let calls: Vec<Literal> = calls.map(|(at, call)| timed(*at).and(call.clone()).into()).collect();
+    (!calls.is_empty()).then(|| Literal::lines(calls))
 }
 
 impl Fault {
-    fn write(&self, text: &mut String) {
-        line(text, format_args!("\n[[faults]]\nat = {}\n{}", moment(self.at), self.action));
+    fn keys(&self) -> Document {
+        let keys = timed(self.at).and(self.action.clone());
         match (self.ends_by, self.end) {
-            (Some(key), Some(end)) => line(text, format_args!("{key} = {}", time(end.since(self.at)))),
+            (Some(key), Some(end)) => keys.with(key, end.since(self.at)),
             // The fault lasts until `end_fault` is called, but the scenario reader requires every fault to state when it ends.
-            (Some(_), None) => line(text, format_args!("heal = \"never\"")),
-            (None, _) => {}
+            (Some(_), None) => keys.with("heal", "never"),
+            (None, _) => keys,
         }
     }
 }
@@ -363,32 +351,8 @@ fn makes_partitions(command: &str) -> bool {
     command.starts_with("create-topic ") || command.starts_with("create-partitions ")
 }
 
-fn line(text: &mut String, what: std::fmt::Arguments<'_>) {
-    writeln!(text, "{what}").expect("writing to a String cannot fail");
-}
-
-fn moment(at: Instant) -> String {
-    time(at.since(Instant::ZERO))
-}
-
-fn time(span: Duration) -> String {
-    quoted(&time_text(span))
-}
-
-/// Formats text as a quoted TOML string.
-pub(super) fn quoted(text: &str) -> String {
-    let mut quoted = String::from("\"");
-    for letter in text.chars() {
-        match letter {
-            '"' => quoted.push_str("\\\""),
-            '\\' => quoted.push_str("\\\\"),
-            // TOML strings cannot contain unescaped control characters other than tab.
-            letter if letter.is_control() => quoted.push_str(&format!("\\U{:08X}", u32::from(letter))),
-            letter => quoted.push(letter),
-        }
-    }
-    quoted.push('"');
-    quoted
+fn timed(at: Instant) -> Document {
+    Document::of("at", at.since(Instant::ZERO))
 }
 
 #[cfg(test)]
@@ -396,25 +360,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_text_survives_its_quotation_marks() {
-        for text in ["", "plain", "a \"b\" \\ c", "tab\tnew\nline\u{7f}", "καί 漢 🦀", "'''"] {
-            let document: toml::Table = toml::from_str(&format!("key = {}", quoted(text))).expect("it is TOML");
-            assert_eq!(document.get("key").and_then(toml::Value::as_str), Some(text));
-        }
-    }
-
-    #[test]
     fn an_application_that_a_fault_names_is_there_from_the_beginning() {
-        let faults = "[[faults]]\nat = \"1s\"\nanswer = \"Produce=drop,client=my.shop\"\n\
-            [[faults]]\nat = \"1s\"\nanswer = 'Fetch=1s,client=my.shop.2,times=2'\n";
+        let fault = |response: &str| toml::toml! { at = "1s" answer = (response) };
         let mut cluster = ClusterText::default();
-        cluster.faults = faults.to_owned();
-        let mut script = SessionScript::of_cluster(1, cluster);
+        cluster.faults = ["Produce=drop,client=my.shop", "Fetch=1s,client=my.shop.2,times=2"].map(|text| fault(text).into()).into();
+        let mut script = SessionScript::of_cluster(1, cluster).expect("the cluster is valid");
         let applications = script.add_applications_of_faults();
         let names: Vec<(&str, &str)> = applications.iter().map(|(client, (name, _))| (client.as_str(), name.as_str())).collect();
         assert_eq!(names, [("my.shop", "my-shop"), ("my.shop.2", "my-shop-2")]);
-        let text = script.whole(Duration::from_secs(9));
-        assert!(text.contains("client=my-shop\"") && text.contains("client=my-shop-2,times=2'"), "{text}");
+        let text = script.whole(Duration::from_secs(9)).text().to_owned();
+        assert!(text.contains("client=my-shop\"") && text.contains("client=my-shop-2,times=2\""), "{text}");
         crate::scenario::Scenario::read(&text, "session").expect("it has no mistake");
     }
 
@@ -422,13 +377,13 @@ mod tests {
     fn removed_entries_are_not_in_the_text() {
         let mut script = SessionScript::new(7);
         script.add(Instant(1_000), ScriptEntry::Admin("create-topic orders".to_owned()));
-        let (before, size) = (script.whole(Duration::from_secs(1)), script.size());
-        let (id, keys) = ("c1".to_owned(), vec!["assign = [\"orders-0\"]".to_owned()]);
+        let (before, size) = (script.whole(Duration::from_secs(1)).text().to_owned(), script.size());
+        let (id, keys) = ("c1".to_owned(), Document::of("assign", vec!["orders-0"]));
         script.add(Instant(2_000), ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number: 2, keys });
         script.add(Instant(2_000), ScriptEntry::Close { id });
-        script.add(Instant(2_000), ScriptEntry::Fault { action: "crash = \"b1\"".to_owned(), ends_by: None });
-        assert_ne!(script.whole(Duration::from_secs(1)), before);
+        script.add(Instant(2_000), ScriptEntry::Fault { action: Document::of("crash", "b1"), ends_by: None });
+        assert_ne!(script.whole(Duration::from_secs(1)).text().to_owned(), before);
         script.remove_from(Instant(2_000), size);
-        assert_eq!(script.whole(Duration::from_secs(1)), before);
+        assert_eq!(script.whole(Duration::from_secs(1)).text().to_owned(), before);
     }
 }

@@ -1,11 +1,11 @@
 //! Producer calls in a live session, and their results.
 
-use super::script::{ClientTable, ScriptEntry, quoted};
+use super::script::{ClientTable, ScriptEntry};
 use super::{COMMAND_TIMEOUT, Live, RecordText, client, client_text};
 use crate::error::ErrorCode;
 use crate::event::{ClientFact, Fact, ProducerState, TransactionCall};
-use crate::ids::{Offset, SendId, TopicPartition};
-use crate::scenario::ScenarioError;
+use crate::ids::{Offset, ProcessId, SendId, TopicPartition};
+use crate::scenario::{Document, ScenarioError};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sent {
@@ -36,18 +36,7 @@ impl Live {
     /// Like [`Live::send`], but with a producer configuration. Each distinct configuration uses a separate producer. Returns the
     /// same errors as [`Live::order`].
     pub fn send_with(&mut self, topic: &str, config: &[(String, String)], record: &RecordText) -> Result<Sent, ScenarioError> {
-        let mut keys = vec![format!("topic = {}", quoted(topic))];
-        keys.extend(client_text::config_key(config));
-        let mut entries = Vec::new();
-        let (id, process) = self.script.producer_of(&keys).unwrap_or_else(|| {
-            let (id, number) = self.script.next_client('p');
-            let table = ClientTable::Producers;
-            entries.push(ScriptEntry::Client { table, id: id.clone(), number, keys: keys.clone() });
-            (id, number)
-        });
-        entries.push(ScriptEntry::Call { id, call: record.as_keys() });
-        let process = client(process);
-        self.execute(entries)?;
+        let process = self.call_producer(topic, config, |id| ScriptEntry::Call { id, call: record.keys() })?;
         let (mut mine, mut sent) = (None, None);
         self.run_for(COMMAND_TIMEOUT, |event| {
             if let Fact::Client(fact) = &event.fact
@@ -74,17 +63,8 @@ impl Live {
         config: &[(String, String)],
         call: TransactionCall,
     ) -> Result<Transacted, ScenarioError> {
-        let mut keys = vec![format!("topic = {}", quoted(topic))];
-        keys.extend(client_text::config_key(config));
-        let mut entries = Vec::new();
-        let (id, process) = self.script.producer_of(&keys).unwrap_or_else(|| {
-            let (id, number) = self.script.next_client('p');
-            entries.push(ScriptEntry::Client { table: ClientTable::Producers, id: id.clone(), number, keys: keys.clone() });
-            (id, number)
-        });
-        entries.push(ScriptEntry::Transact { id, call: format!("call = {}", quoted(client_text::call_word(call))) });
-        let process = client(process);
-        self.execute(entries)?;
+        let keys = Document::of("call", client_text::call_word(call));
+        let process = self.call_producer(topic, config, |id| ScriptEntry::Transact { id, call: keys })?;
         let mut result = None;
         self.run_for(COMMAND_TIMEOUT, |event| {
             if event.process == process {
@@ -108,6 +88,25 @@ impl Live {
             result.is_some()
         });
         Ok(result.unwrap_or(Transacted::Failed(ErrorCode::RequestTimedOut)))
+    }
+
+    /// Schedules a call on the producer with this topic and configuration, and starts that producer if necessary.
+    fn call_producer(
+        &mut self,
+        topic: &str,
+        config: &[(String, String)],
+        call: impl FnOnce(String) -> ScriptEntry,
+    ) -> Result<ProcessId, ScenarioError> {
+        let keys = Document::of("topic", topic).with_config(config);
+        let mut entries = Vec::new();
+        let (id, number) = self.script.producer_of(&keys).unwrap_or_else(|| {
+            let (id, number) = self.script.next_client('p');
+            entries.push(ScriptEntry::Client { table: ClientTable::Producers, id: id.clone(), number, keys });
+            (id, number)
+        });
+        entries.push(call(id));
+        self.execute(entries)?;
+        Ok(client(number))
     }
 }
 

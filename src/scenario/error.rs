@@ -6,7 +6,8 @@ use std::ops::Range;
 /// An error in a scenario or in a command-line option that modifies a scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScenarioError {
-    /// The file name, or the option (`--set`, `--fault` or `--choose`) that contains the error.
+    /// The file name, or the option (`--set`, `--fault` or `--choose`) that contains the error. For a scenario that was built in
+    /// code or from commands, this field quotes the offending key and its value.
     pub file: String,
     /// The one-based line number.
     pub line: u32,
@@ -25,6 +26,15 @@ impl ScenarioError {
     /// Creates an error that has no source location.
     pub(super) fn without_text(file: &str, message: String) -> Self {
         Self { file: file.to_owned(), line: 1, column: 1, span: (0, 0), message, help: None, source_text: String::new() }
+    }
+
+    /// Replaces a location in text that the user has never seen with the start of the offending line.
+    pub(super) fn in_generated_text(self) -> Self {
+        const QUOTED_MAX: usize = 100;
+        let index = usize::try_from(self.line.saturating_sub(1)).unwrap_or(usize::MAX);
+        let Some(line) = self.source_text.lines().nth(index).map(str::trim) else { return self };
+        let quote = line.char_indices().nth(QUOTED_MAX).and_then(|(end, _)| line.get(..end)).map(|start| format!("{start}…"));
+        Self { help: self.help, ..Self::without_text(quote.as_deref().unwrap_or(line), self.message) }
     }
 
     pub(super) fn help(self, help: impl Into<String>) -> Self {

@@ -2,7 +2,8 @@
 //! code.
 //!
 //! [`Scenario::read`] parses TOML text into a [`Scenario`] with all defaults filled in. The parser is strict, and reports the first
-//! problem as a [`ScenarioError`] with a location and a suggestion. `book/src/scenario-format.md` describes the format by example.
+//! problem as a [`ScenarioError`] with a location and a suggestion. [`Scenario::errors`] reports all problems.
+//! `book/src/scenario-format.md` describes the format by example.
 //!
 //! | module | content |
 //! |---|---|
@@ -10,6 +11,7 @@
 //! | `reader` | Parses the tables in order, with one file per table. `scope` holds the names that the tables can refer to. |
 //! | `parts` | Contains the parsed data types, and derives the guarantees that the checks enforce. |
 //! | `changes` | Applies `--set`, `--fault`, `--choose` and the settings in `[[rules]]`. |
+//! | `value` | Contains [`Document`], in which programs build scenarios and faults without formatting TOML. |
 //! | `code` | Contains the builder. |
 //!
 //! Clients always use the same Kafka release as the cluster. Mixed releases are not modeled.
@@ -21,6 +23,7 @@ mod error;
 mod format;
 mod parts;
 mod reader;
+mod value;
 
 pub(crate) use format::canonical::run_text;
 pub(crate) use format::limits::FAULTS_MAX;
@@ -61,6 +64,7 @@ pub use reader::pair::ScenarioFile;
 pub(crate) use reader::read::{BYTES_MAX, DURATION_MAX};
 pub use reader::security::is_user_name;
 pub use reader::swarm::LeftOut;
+pub use value::{Document, Literal};
 
 /// The former name of [`ClientAction`].
 #[deprecated(note = "renamed to `ClientAction`")]

@@ -11,7 +11,6 @@
 //! Each generated case is a list of small numbers. Shrinking those numbers produces fewer faults that are simpler, earlier and
 //! shorter. Their targets shrink toward the leader of the first partition.
 
-use std::fmt::Write as _;
 use std::ops::Range;
 
 use proptest::prelude::*;
@@ -19,7 +18,7 @@ use proptest::prelude::*;
 use super::drawn::DrawnScenario;
 use crate::ids::ProcessId;
 use crate::protocol::NewTopic;
-use crate::scenario::{ChaosKind, Scenario, When, time_text};
+use crate::scenario::{ChaosKind, Document, Scenario, When};
 use crate::time::{Duration, Instant};
 
 /// The fault kinds that [`faults_for`] generates, simplest first.
@@ -127,7 +126,7 @@ pub(super) fn with_faults(scenario: &Scenario, kinds: &[ChaosKind], draws: &[Fau
     let targets = Targets::of(scenario);
     let kinds: Vec<_> = kinds.iter().filter(|kind| !targets.of_kind(**kind).is_empty()).copied().collect();
     let mut times = Times::of(scenario);
-    let mut faults: Vec<(Duration, String)> = Vec::new();
+    let mut faults: Vec<(Duration, Document)> = Vec::new();
     for draw in draws {
         let Some(kind) = kinds.get(draw.kind % kinds.len().max(1)).copied() else { continue };
         let targets = targets.of_kind(kind);
@@ -135,36 +134,33 @@ pub(super) fn with_faults(scenario: &Scenario, kinds: &[ChaosKind], draws: &[Fau
         let Some(time) = times.take(draw, kind) else { continue };
         faults.push((time.start, table(kind, target, other, &time)));
     }
-    faults.sort();
-    let tables: Vec<String> = faults.into_iter().map(|(_, table)| table).collect();
+    faults.sort_by(|(one_at, one), (other_at, other)| (one_at, one.text()).cmp(&(other_at, other.text())));
     // All names and times come from the scenario, so an error here is a bug in this module.
-    DrawnScenario::with_tables(scenario, &tables.join("\n"))
+    DrawnScenario::with_entries(scenario, faults.into_iter().map(|(_, table)| ("faults", table)).collect())
         .unwrap_or_else(|mistake| panic!("a generated fault is invalid: {mistake}"))
 }
 
-/// Returns the TOML table for one fault.
-fn table(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> String {
-    let lasts = Duration(time.end.0 - time.start.0);
-    let link = format!("from = \"{target}\", to = \"{other}\"");
-    let (action, end) = match kind {
-        ChaosKind::Crash | ChaosKind::ClientCrash => (format!("crash = \"{target}\""), "restart-after"),
-        ChaosKind::Power => (format!("power-off = \"{target}\""), "restart-after"),
-        ChaosKind::ShutDown | ChaosKind::ClientClose => (format!("shutdown = \"{target}\""), "restart-after"),
-        ChaosKind::Pause | ChaosKind::ClientPause => (format!("pause = \"{target}\""), "resume-after"),
-        ChaosKind::Flap => (format!("cut = [\"{target}\", \"{other}\"]\nflap-every = \"100ms\""), "heal-after"),
-        ChaosKind::Loss => (format!("loss = {{ {link}, percent = 20 }}"), "heal-after"),
-        ChaosKind::Delay => (format!("delay = {{ {link}, by = \"100ms\" }}"), "heal-after"),
-        ChaosKind::Jitter => (format!("delay = {{ {link}, by = \"1ms\", up-to = \"200ms\" }}"), "heal-after"),
-        ChaosKind::Stalls => (format!("disk = {{ of = \"{target}\", fault = \"stalls\", stall = \"300ms\" }}"), "heal-after"),
+/// Returns the keys of one fault.
+fn table(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> Document {
+    let (fault, lasts) = (Document::of("at", time.start), Duration(time.end.0 - time.start.0));
+    let link = Document::of("from", target).with("to", other);
+    let (fault, end) = match kind {
+        ChaosKind::Crash | ChaosKind::ClientCrash => (fault.with("crash", target), "restart-after"),
+        ChaosKind::Power => (fault.with("power-off", target), "restart-after"),
+        ChaosKind::ShutDown | ChaosKind::ClientClose => (fault.with("shutdown", target), "restart-after"),
+        ChaosKind::Pause | ChaosKind::ClientPause => (fault.with("pause", target), "resume-after"),
+        ChaosKind::Flap => (fault.with("cut", vec![target, other]).with("flap-every", "100ms"), "heal-after"),
+        ChaosKind::Loss => (fault.with("loss", link.with("percent", 20)), "heal-after"),
+        ChaosKind::Delay => (fault.with("delay", link.with("by", "100ms")), "heal-after"),
+        ChaosKind::Jitter => (fault.with("delay", link.with("by", "1ms").with("up-to", "200ms")), "heal-after"),
+        ChaosKind::Stalls => {
+            (fault.with("disk", Document::of("of", target).with("fault", "stalls").with("stall", "300ms")), "heal-after")
+        }
         // A clock jump has no duration, so the generated duration is used as the size of the jump.
-        ChaosKind::ClockJump => (format!("clock-jump = {{ process = \"{target}\", by = \"{}\" }}", time_text(lasts)), ""),
-        _ => (format!("cut = [\"{target}\", \"{other}\"]"), "heal-after"),
+        ChaosKind::ClockJump => return fault.with("clock-jump", Document::of("process", target).with("by", lasts)),
+        _ => (fault.with("cut", vec![target, other]), "heal-after"),
     };
-    let mut table = format!("[[faults]]\nat = \"{}\"\n{action}\n", time_text(time.start));
-    if !end.is_empty() {
-        writeln!(table, "{end} = \"{}\"", time_text(lasts)).expect("writing to a String cannot fail");
-    }
-    table
+    fault.with(end, lasts)
 }
 
 /// The possible fault targets, simplest first. Each fault target is stored as two strings. For a link fault, the strings name the

@@ -1,19 +1,12 @@
 //! Strategies that generate producers and consumer groups for a cluster.
 
-use std::fmt::Write as _;
-
 use proptest::prelude::*;
 
 use super::drawn::DrawnScenario;
-use crate::scenario::Scenario;
+use crate::scenario::{Document, Scenario};
 
-/// The producer modes, simplest first. Each entry holds the producer's configuration and whether the producer uses transactions.
-const WRITES: [(&str, bool); 4] = [
-    ("", false),
-    ("acks = \"1\"", false),
-    ("acks = \"0\"", false),
-    ("\"transactional.id\" = \"ID\", \"transaction.timeout.ms\" = 3000", true),
-];
+/// The producer modes, simplest first. Each entry holds the producer's `acks` and whether the producer uses transactions.
+const WRITES: [(Option<&str>, bool); 4] = [(None, false), (Some("1"), false), (Some("0"), false), (None, true)];
 /// The consumer commit modes, which are described under `commit` in `book/src/scenario-format.md`.
 const COMMITS: [&str; 5] = ["after", "each", "auto", "after-async", "before"];
 const PROTOCOLS: [&str; 2] = ["classic", "consumer"];
@@ -65,40 +58,32 @@ pub(super) fn with_load(scenario: &Scenario, load: &LoadDraw) -> DrawnScenario {
     };
     // The consumer group protocol (KIP-848) requires Kafka 4.0 or later.
     let has_new_protocol = scenario.cluster.release.is_none_or(|release| release.major >= 4);
-    let mut tables = String::new();
+    let mut tables = Vec::new();
     for (producer, id) in load.producers.iter().zip(free('p')) {
         let Some(topic) = topic(producer.topic) else { continue };
-        let (config, has_transactions) = WRITES.get(producer.writes).copied().unwrap_or_default();
-        let config = config.replace("ID", &id);
-        let rate = producer.rate;
-        write!(tables, "[[producers]]\nid = \"{id}\"\ntopic = \"{topic}\"\nload = {{ rate = {rate} }}\n").expect(FITS);
-        if !config.is_empty() {
-            writeln!(tables, "config = {{ {config} }}").expect(FITS);
-        }
+        let (acks, has_transactions) = WRITES.get(producer.writes).copied().unwrap_or_default();
+        let mut keys = Document::of("id", &id).with("topic", topic).with("load", Document::of("rate", producer.rate));
         if has_transactions {
-            writeln!(tables, "transactions = {{ every = \"200ms\", records = 50, abort-every = 4 }}").expect(FITS);
+            keys = keys.with("config", Document::of("transactional.id", id).with("transaction.timeout.ms", 3000));
+            keys = keys.with("transactions", Document::of("every", "200ms").with("records", 50).with("abort-every", 4));
         }
-        tables.push('\n');
+        tables.push(("producers", keys.with_some("config", acks.map(|acks| Document::of("acks", acks)))));
     }
     for (group, id) in load.groups.iter().zip(free('c')) {
         let Some(topic) = topic(group.topic) else { continue };
         let commit = COMMITS.get(group.commit).copied().unwrap_or_default();
         let protocol = PROTOCOLS.get(group.protocol).filter(|_| has_new_protocol).copied().unwrap_or("classic");
-        let isolation = if group.reads_committed { ", \"isolation.level\" = \"read_committed\"" } else { "" };
-        write!(
-            tables,
-            "[[consumers]]\nid = \"{id}\"\ncount = {}\ngroup = \"group-{id}\"\ntopics = [\"{topic}\"]\n\
-             processing = {{ commit = \"{commit}\" }}\n\
-             config = {{ \"auto.offset.reset\" = \"earliest\", \"group.protocol\" = \"{protocol}\"{isolation} }}\n\n",
-            group.members
-        )
-        .expect(FITS);
+        let config = Document::of("auto.offset.reset", "earliest").with("group.protocol", protocol);
+        let config = config.with_some("isolation.level", group.reads_committed.then_some("read_committed"));
+        let keys = Document::of("id", &id).with("count", group.members).with("group", format!("group-{id}"));
+        tables.push((
+            "consumers",
+            keys.with("topics", vec![topic]).with("processing", Document::of("commit", commit)).with("config", config),
+        ));
     }
     // All names come from the scenario, so an error here is a bug in this module.
-    DrawnScenario::with_tables(scenario, &tables).unwrap_or_else(|mistake| panic!("the generated workload is invalid: {mistake}"))
+    DrawnScenario::with_entries(scenario, tables).unwrap_or_else(|mistake| panic!("the generated workload is invalid: {mistake}"))
 }
-
-const FITS: &str = "writing to a String cannot fail";
 
 /// Generates copies of `scenario` with one or two additional producers and up to two additional consumer groups on the existing
 /// topics.

@@ -8,7 +8,7 @@ use crate::choice::{ChoiceKind, Pin, Subject};
 use crate::config::Profile;
 use crate::event::{ApiKey, Event, Fact, Names, NetworkFact, event_at};
 use crate::ids::{ProcessId, Step};
-use crate::scenario::{ANSWERED_APIS, Scenario, ScenarioError, time_text};
+use crate::scenario::{ANSWERED_APIS, Document, Literal, Scenario, ScenarioError, time_text};
 use crate::time::Duration;
 use crate::trace::View;
 use crate::trace::view::ProcessState;
@@ -130,16 +130,14 @@ fn of_process(scenario: &Scenario, names: &Names, view: &View, process: ProcessI
     let name = names.process(process);
     let state = view.process(process).map(|known| known.state).unwrap_or_default();
     // Inject the fault after all events at this instant, so that the forked run matches the original run up to this point.
-    let at = time_text(Duration(view.at().plus(Duration(1)).0));
-    let fault =
-        |text: &str, fault: String| Change { text: text.to_owned(), argument: Argument::Fault(format!("at = \"{at}\", {fault}")) };
+    let at = Duration(view.at().plus(Duration(1)).0);
     // A fault must end before the run does.
     let left = Duration::from_millis((scenario.duration.0.saturating_sub(view.at().0) / 2_000).max(1));
     let factor = if scenario.profile == Profile::Kafka { 10 } else { 1 };
-    let span = |seconds: u64| time_text(Duration::from_secs(seconds * factor).min(left));
-    let (short, long) = (span(1), span(3));
+    let [short, long] = [1, 3].map(|seconds| time_text(Duration::from_secs(seconds * factor).min(left)));
+    let name: &str = &name;
     if matches!(state, ProcessState::Down(_) | ProcessState::Halted | ProcessState::Stopped) {
-        return vec![fault("restarts", format!("restart = \"{name}\""))];
+        return vec![fault("restarts", at, Document::of("restart", name))];
     }
     if state == ProcessState::NotStarted {
         return Vec::new();
@@ -149,33 +147,37 @@ fn of_process(scenario: &Scenario, names: &Names, view: &View, process: ProcessI
         .iter()
         .map(|other| other.process)
         .filter(|other| *other != process && *other != ProcessId::World)
-        .map(|other| format!("\"{}\"", names.process(other)))
+        .map(|other| names.process(other).to_string())
         .collect();
-    let others = others.join(", ");
-    vec![
-        fault(&format!("crashes and restarts after {short}"), format!("crash = \"{name}\", restart-after = \"{short}\"")),
-        fault("crashes and stays down", format!("crash = \"{name}\"")),
-        fault(
+    let delay = Document::of("from", name).with("to", others.clone()).with("by", "300ms");
+    let disk = |fault: &str| Document::of("of", name).with("fault", fault);
+    let changes: [(&str, Document); 10] = [
+        (&format!("crashes and restarts after {short}"), Document::of("crash", name).with("restart-after", &short)),
+        ("crashes and stays down", Document::of("crash", name)),
+        (
             &format!("loses power and unsynced data, restarts after {short}"),
-            format!("power-off = \"{name}\", restart-after = \"{short}\""),
+            Document::of("power-off", name).with("restart-after", &short),
         ),
-        fault(&format!("pauses for {long}"), format!("pause = \"{name}\", resume-after = \"{long}\"")),
-        fault(
+        (&format!("pauses for {long}"), Document::of("pause", name).with("resume-after", &long)),
+        (
             &format!("is isolated from the network for {long}"),
-            format!("cut = [\"{name}\", [{others}]], heal-after = \"{long}\""),
+            Document::of("cut", vec![Literal::from(name), others.into()]).with("heal-after", &long),
         ),
-        fault(
-            &format!("has its messages delayed by 300ms for {long}"),
-            format!("delay = {{ from = \"{name}\", to = [{others}], by = \"300ms\" }}, heal-after = \"{long}\""),
-        ),
-        fault("has its clock jump 1h ahead", format!("clock-jump = {{ process = \"{name}\", by = \"1h\" }}")),
-        fault("fails its next disk sync", format!("disk = {{ of = \"{name}\", fault = \"sync-fails\", times = 1 }}")),
-        fault(
+        (&format!("has its messages delayed by 300ms for {long}"), Document::of("delay", delay).with("heal-after", &long)),
+        ("has its clock jump 1h ahead", Document::of("clock-jump", Document::of("process", name).with("by", "1h"))),
+        ("fails its next disk sync", Document::of("disk", disk("sync-fails").with("times", 1))),
+        (
             &format!("has disk stalls for {short}"),
-            format!("disk = {{ of = \"{name}\", fault = \"stalls\", stall = \"300ms\" }}, heal-after = \"{short}\""),
+            Document::of("disk", disk("stalls").with("stall", "300ms")).with("heal-after", &short),
         ),
-        fault("shuts down gracefully", format!("shutdown = \"{name}\"")),
-    ]
+        ("shuts down gracefully", Document::of("shutdown", name)),
+    ];
+    changes.map(|(text, keys)| fault(text, at, keys)).into()
+}
+
+/// Returns the change that injects a fault at the time `at`.
+fn fault(text: &str, at: Duration, keys: Document) -> Change {
+    Change { text: text.to_owned(), argument: Argument::Fault(Document::of("at", at).and(keys).one_line()) }
 }
 
 fn of_message(scenario: &Scenario, events: &[Event], sent: Step) -> Vec<Change> {
@@ -229,11 +231,9 @@ fn of_answer(events: &[Event], names: &Names, sent: Step) -> Vec<Change> {
         _ => None,
     });
     let Some(earlier) = read.position(|other| other == request.step) else { return Vec::new() };
-    let (at, from, client) = (time_text(Duration(at.0)), earlier + 1, names.process(client));
-    let change = |text: &str, harm: &str| Change {
-        text: text.to_owned(),
-        argument: Argument::Fault(format!("at = \"{at}\", response = \"{api}={harm},from={from},client={client}\"")),
-    };
+    let (at, from, client) = (Duration(at.0), earlier + 1, names.process(client));
+    let change =
+        |text: &str, harm: &str| fault(text, at, Document::of("response", format!("{api}={harm},from={from},client={client}")));
     let mut changes = if message.is_response {
         // Do not offer a delay here, because the network faults for this response already include one.
         vec![change("is dropped, and the broker closes the connection", "drop")]

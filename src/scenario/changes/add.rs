@@ -1,19 +1,18 @@
 //! Applies command-line additions to a scenario. Each addition is written into the scenario's text, so that the text alone
 //! reproduces the run.
 
-use std::fmt::Write as _;
-
 use toml::de::DeValue;
+use toml::{Spanned, Table};
 
 use crate::choice::Luck;
-use crate::scenario::error::{ScenarioError, SourceText};
-use crate::scenario::format::document::{KeyItem, ReadTable, parse, syntax};
+use crate::scenario::error::{Read, ScenarioError, SourceText};
+use crate::scenario::format::document::{KeyItem, syntax};
 use crate::scenario::format::fault_tables::FAULT;
-use crate::scenario::format::tables::SCENARIO;
 use crate::scenario::parts::model::Scenario;
 use crate::scenario::reader::faults::fault;
-use crate::scenario::reader::read::read_with;
+use crate::scenario::reader::read::read_document;
 use crate::scenario::reader::scope::NamesInScope;
+use crate::scenario::value::{Document, Literal};
 
 impl Scenario {
     /// Returns a copy of the scenario with one more fault. `text` contains the keys of a `[[faults]]` table on one line, such as
@@ -26,13 +25,11 @@ impl Scenario {
         let value = DeValue::parse(&inline).map_err(|error| syntax(source, &error))?;
         let item = KeyItem { source, key: "fault", value: value.get_ref(), span: value.span(), is_member: false };
         fault(&item.table(&FAULT)?, &NamesInScope::of(self))?;
-        let mut block = String::from("[[faults]]\n");
-        for entry in item.entries()? {
-            // Copy the TOML value verbatim. Reformatting the value could change the scenario text, and therefore the trace hash.
-            let written = inline.get(entry.item.span.clone()).unwrap_or_default();
-            writeln!(block, "{} = {written}", entry.item.key).expect("writing to a String cannot fail");
-        }
-        self.with_block("faults", &block)
+        // Copy the values verbatim. Reformatting a value could change the scenario text, and therefore the trace hash.
+        let written = |item: &KeyItem<'_>| Literal::written(&inline, &Spanned::new(item.span.clone(), item.value.clone()));
+        let fault =
+            item.entries()?.iter().fold(Document::default(), |fault, entry| fault.with(entry.item.key, written(&entry.item)));
+        self.with_entries([("faults", fault)])
     }
 
     /// Returns a copy of the scenario with one more pinned choice, written in the syntax of `--choose`.
@@ -40,12 +37,13 @@ impl Scenario {
     /// If the choice is invalid, returns an error with the location of the problem in `text`.
     pub fn with_pin(&self, text: &str) -> Result<Self, ScenarioError> {
         let pin = self.pin(text)?;
-        self.with_block("choices", &format!("[[choices]]\npin = \"{}\"\n", self.pin_text(&pin)))
+        self.with_entries([("choices", Document::of("pin", self.pin_text(&pin)))])
     }
 
     /// Returns a copy of the scenario with a different value for `randomness`.
     pub fn with_randomness(&self, luck: Luck) -> Result<Self, ScenarioError> {
-        self.with_general("randomness", if luck == Luck::Seeded { "\"seeded\"" } else { "\"none\"" })
+        let mode = if luck == Luck::Seeded { "seeded" } else { "none" };
+        Ok(Self { luck, ..self.with_general("randomness", Some("luck"), mode.into())? })
     }
 
     /// The former name of [`Scenario::with_randomness`].
@@ -56,7 +54,7 @@ impl Scenario {
 
     /// Returns a copy of the scenario with a different seed.
     pub fn with_seed(&self, seed: u64) -> Result<Self, ScenarioError> {
-        self.with_general("seed", &format!("{seed:#x}"))
+        Ok(Self { seed, ..self.with_general("seed", None, Literal::number(format_args!("{seed:#x}")))? })
     }
 
     /// Returns a copy of the scenario with its `--set` overrides written into its text, so that the text alone reproduces the run.
@@ -65,38 +63,58 @@ impl Scenario {
     /// `[[vary]]`, a Kafka configuration key would have to be written to a `config` table, but that table may not exist or may be
     /// shared.
     pub fn with_settings_in_text(&self) -> Result<Self, ScenarioError> {
-        let mut scenario = Self { settings: Vec::new(), ..self.clone() };
+        let string = |text: &String| Literal { text: toml::Value::from(text.as_str()).to_string(), ..text.into() };
+        let mut entries = Vec::new();
         for (index, (key, value)) in self.settings.iter().enumerate() {
-            let is_overridden = self.settings.iter().skip(index + 1).any(|(later, _)| later == key);
-            if !is_overridden {
-                let [key, value] = [key, value].map(|text| toml::Value::String(text.clone()));
-                scenario = scenario.with_block("vary", &format!("[[vary]]\nsetting = {key}\nvalues = [{value}]\n"))?;
+            if self.settings.iter().skip(index + 1).all(|(later, _)| later != key) {
+                entries.push(("vary", Document::of("setting", string(key)).with("values", vec![string(value)])));
             }
         }
-        Ok(scenario)
+        if entries.is_empty() { Ok(self.clone()) } else { self.extended(entries, &[]) }
     }
 
-    /// Returns a copy of the scenario with a top-level key set to `value`, which is written in TOML.
-    fn with_general(&self, key: &str, value: &str) -> Result<Self, ScenarioError> {
-        let source = SourceText::new(&self.file, &self.text);
-        let document = parse(source)?;
-        let root = ReadTable::open(source, document.get_ref(), document.span(), &SCENARIO)?;
-        let mut text = self.text.clone();
-        match root.get(key) {
-            Some(item) => text.replace_range(item.span, value),
+    /// Returns a copy of the scenario with a top-level key set to `value`. The file may use the key's `former` name.
+    fn with_general(&self, key: &str, former: Option<&str>, value: Literal) -> Read<Self> {
+        let mut document = Document::parse(&self.text, &self.file)?;
+        match document.root.get(key).or_else(|| document.root.get(former?)) {
+            Some(old) => document.replace(old.span(), &value),
             // Insert the key at the start of the file, because a key that follows a table header belongs to that table.
-            None => text.insert_str(0, &format!("{key} = {value}\n")),
+            None => document = Document::of(key, value).and(document),
         }
-        read_with(&text, &self.file, &self.settings)
+        Ok(self.with_edits_on(read_document(&document, &self.file, &self.settings)?))
     }
 
-    fn with_block(&self, list: &str, block: &str) -> Result<Self, ScenarioError> {
-        let line = if self.text.ends_with('\n') { "" } else { "\n" };
-        let text = format!("{}{line}\n{block}", self.text);
-        // The text was valid TOML before the entry was appended. If the text now has a syntax error, the file must already define
-        // the list inline, such as `faults = [ … ]`. TOML does not allow appending entries to an inline list.
-        let help = || format!("to add an entry, rewrite the inline list as [[{list}]] tables");
-        parse(SourceText::new(&self.file, &text)).map_err(|error| error.help(help()))?;
-        read_with(&text, &self.file, &self.settings)
+    /// Returns a copy of the scenario with more entries in lists such as `[[faults]]`.
+    pub(crate) fn with_entries<'l>(&self, entries: impl IntoIterator<Item = (&'l str, Document)>) -> Read<Self> {
+        self.extended(entries, &self.settings)
     }
+
+    fn extended<'l>(&self, entries: impl IntoIterator<Item = (&'l str, Document)>, settings: &[(String, String)]) -> Read<Self> {
+        let mut document = Document::parse(&self.text, &self.file)?;
+        let written = document.text.len();
+        for (list, entry) in entries {
+            if let Some(inline) = document.inline_list(list) {
+                let wrong = SourceText::new(&self.file, &self.text).mistake(&inline.span(), format!("`{list}` is an inline list"));
+                return Err(wrong.help(format!("to add an entry, rewrite the inline list as [[{list}]] tables")));
+            }
+            document.push(list, entry);
+        }
+        Ok(self.with_edits_on(read_extended(&document, written, &self.file, settings)?))
+    }
+
+    /// Returns the scenario's keys as a table. A seed that exceeds the range of `toml`'s integers is replaced.
+    pub(crate) fn table(&self) -> Option<Table> {
+        self.text.parse().ok().or_else(|| self.with_seed(1).ok()?.text.parse().ok())
+    }
+}
+
+/// Reads a document of which the user wrote only the first `written` bytes.
+pub(in crate::scenario) fn read_extended(
+    document: &Document,
+    written: usize,
+    file: &str,
+    settings: &[(String, String)],
+) -> Read<Scenario> {
+    let is_added = |error: &ScenarioError| error.file == file && error.span.0 >= written;
+    read_document(document, file, settings).map_err(|error| if is_added(&error) { error.in_generated_text() } else { error })
 }

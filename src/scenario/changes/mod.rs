@@ -1,5 +1,6 @@
 //! Changes that are applied on top of a scenario file: `--set`, `--fault`, `--choose` and the settings in `[[rules]]`.
 
 pub(super) mod add;
+mod edits;
 pub(super) mod overlay;
 pub(super) mod settings;

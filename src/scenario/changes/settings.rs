@@ -99,6 +99,11 @@ impl<'a> Settings<'a> {
         self.all.is_empty()
     }
 
+    /// Returns whether the key and the value of any setting satisfy `is_wanted`.
+    pub(in crate::scenario) fn has(&self, is_wanted: impl Fn(&str, &str) -> bool) -> bool {
+        self.all.iter().any(|(_, given)| is_wanted(&given.key, &given.value))
+    }
+
     /// Returns the settings that apply to one topic or client, or to the servers. `name` is empty for the server configuration.
     pub(in crate::scenario) fn of(&self, owner: Owner, name: &str) -> Vec<Given<'a>> {
         let part = SettingPart::Config(owner, name.to_owned());

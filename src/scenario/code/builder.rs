@@ -1,6 +1,6 @@
 //! Builds scenarios in code, starting from [`Scenario::builder`].
 //!
-//! Invariant: a builder only generates the text of a scenario, which [`Scenario::read`] then parses. A scenario built in code
+//! Invariant: a builder only collects the keys of a scenario, which the scenario reader then validates. A scenario built in code
 //! therefore has the same defaults, limits and error messages as a scenario file, and its text can also be run from the command
 //! line.
 
@@ -11,6 +11,7 @@ use crate::scenario::error::ScenarioError;
 use crate::scenario::format::tables::{EDITION_MAX, SCENARIO};
 use crate::scenario::parts::model::Scenario;
 use crate::scenario::reader::amount::time_text;
+use crate::scenario::value::Document;
 use crate::time::Duration;
 
 /// Builds a [`Scenario`], which consists of a cluster, its clients and its faults. The defaults match the file format. A scenario
@@ -113,11 +114,11 @@ impl ScenarioBuilder {
         self.with(|keys| keys.toml("ScenarioBuilder::toml", text))
     }
 
-    /// Builds the scenario, or returns the first validation error. The error's `source_text` contains the generated text of the
-    /// scenario.
+    /// Builds the scenario, or returns the first validation error, which quotes the offending key.
     pub fn build(self) -> Result<Scenario, ScenarioError> {
         let table = self.keys.into_table()?;
-        Scenario::read(&text(table), &format!("{}.toml", self.name))
+        let file = format!("{}.toml", self.name);
+        Document::parse(&text(table), &file).map_err(ScenarioError::in_generated_text)?.read_generated(&file)
     }
 
     fn with(self, change: impl FnOnce(TableKeys) -> TableKeys) -> Self {
@@ -209,7 +210,10 @@ mod tests {
     fn mistakes_are_values_and_say_where_they_are() {
         let mistake = |builder: ScenarioBuilder| builder.build().expect_err("it is wrong").to_string();
         let typo = mistake(small().topic("payments", |topic| topic.config("min.insync.replica", 2)));
-        assert!(typo.starts_with("small.toml:") && typo.contains("did you mean `min.insync.replicas`?"), "{typo}");
+        assert!(
+            typo.starts_with("\"min.insync.replica\" = \"2\": ") && typo.contains("did you mean `min.insync.replicas`?"),
+            "{typo}"
+        );
         let no_toml = mistake(small().fault(|fault| fault.toml("crash = b1")).toml("also wrong"));
         assert!(no_toml.starts_with("FaultBuilder::toml:1:9: invalid TOML"), "{no_toml}");
         let no_list = mistake(small().toml("topics = 3"));

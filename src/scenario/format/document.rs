@@ -7,11 +7,11 @@ use std::cell::Cell;
 use std::ops::Range;
 
 use toml::Spanned;
-use toml::de::{DeTable, DeValue};
+use toml::de::{DeString, DeTable, DeValue};
 
 use crate::config::nearest;
 use crate::scenario::error::{Read, ScenarioError, SourceText};
-use crate::scenario::format::shape::{Shape, TableSpec};
+use crate::scenario::format::shape::{KeySpec, Shape, TableSpec};
 use crate::scenario::reader::amount;
 use crate::time::Duration;
 
@@ -107,12 +107,9 @@ impl<'a> KeyItem<'a> {
 
     /// Parses a rate and returns it in records per million seconds.
     pub(in crate::scenario) fn rate(&self) -> Read<u64> {
-        match self.value {
-            DeValue::Integer(_) | DeValue::Float(_) => {
-                amount::rate(self.source.slice(&self.span)).map_err(|_| self.wrong_type(&Shape::Rate.wanted()))
-            }
-            _ => Err(self.wrong_type(&Shape::Rate.wanted())),
-        }
+        // Do not use the source text, because a setting such as `"producer.p1.load.rate" = "50"` has quotes around the number.
+        let digits = self.value.as_integer().map(ToString::to_string).or_else(|| self.value.as_float().map(ToString::to_string));
+        digits.and_then(|digits| amount::rate(&digits).ok()).ok_or_else(|| self.wrong_type(&Shape::Rate.wanted()))
     }
 
     pub(in crate::scenario) fn time(&self) -> Read<Duration> {
@@ -174,6 +171,19 @@ fn entries<'a>(source: SourceText<'a>, table: &'a DeTable<'a>) -> Vec<TableEntry
     entries
 }
 
+/// Returns every value in a table at any depth, together with the key that holds the value or its list.
+pub(in crate::scenario) fn descendants<'t, 'a>(
+    table: &'t DeTable<'a>,
+) -> Vec<(&'t Spanned<DeString<'a>>, &'t Spanned<DeValue<'a>>)> {
+    let (mut all, mut next): (Vec<_>, _) = (table.iter().collect(), 0);
+    while let Some((key, value)) = all.get(next).copied() {
+        all.extend(value.get_ref().as_array().into_iter().flatten().map(|item| (key, item)));
+        all.extend(value.get_ref().as_table().into_iter().flatten());
+        next += 1;
+    }
+    all
+}
+
 /// A table that has been validated against its specification, so every key is known and every value has the expected shape.
 #[derive(Debug)]
 pub(in crate::scenario) struct ReadTable<'a> {
@@ -181,7 +191,8 @@ pub(in crate::scenario) struct ReadTable<'a> {
     /// The span of the table's header, or of the entire table if it is written inline.
     pub span: Range<usize>,
     spec: &'static TableSpec,
-    entries: Vec<TableEntry<'a>>,
+    table: &'a DeTable<'a>,
+    pub entries: Vec<TableEntry<'a>>,
     /// A bit set of the keys of `spec` that the parser has read.
     used: Cell<u64>,
 }
@@ -193,26 +204,53 @@ impl<'a> ReadTable<'a> {
         span: Range<usize>,
         spec: &'static TableSpec,
     ) -> Read<Self> {
-        let mut opened = Self { source, span, spec, entries: Vec::new(), used: Cell::new(0) };
-        for mut entry in entries(source, table) {
-            let Some(key) = spec.keys.iter().find(|key| key.is_named(entry.item.key)) else { return Err(opened.unknown(&entry)) };
-            key.shape.check(&entry.item)?;
-            if let Some(former) = key.former_name.filter(|_| opened.has(key.name)) {
-                let twice =
-                    source.mistake(&entry.key_span, format!("`{former}` is the former name of `{}`, and both are set", key.name));
-                return Err(twice.help(format!("remove `{former}`")));
+        Self::open_reporting(source, table, span, spec, &mut Err)
+    }
+
+    /// Like [`Self::open`], but passes each error to `report`. If `report` returns `Ok`, the invalid key is skipped.
+    pub(in crate::scenario) fn open_reporting(
+        source: SourceText<'a>,
+        table: &'a DeTable<'a>,
+        span: Range<usize>,
+        spec: &'static TableSpec,
+        report: &mut dyn FnMut(ScenarioError) -> Read<()>,
+    ) -> Read<Self> {
+        let mut opened = Self { source, span, spec, table, entries: Vec::new(), used: Cell::new(0) };
+        let mut has_unknown_key = false;
+        for entry in entries(source, table) {
+            match spec.keys.iter().find(|key| key.is_named(entry.item.key)) {
+                Some(key) => opened.add(key, entry).or_else(&mut *report)?,
+                None => {
+                    has_unknown_key = true;
+                    report(opened.unknown(&entry))?;
+                }
             }
-            entry.item.key = key.name;
-            opened.entries.push(entry);
         }
-        let missing = spec.keys.iter().find(|key| key.is_required && !opened.has(key.name));
-        match missing {
-            Some(key) => {
+        // An unknown key may be a misspelling of a required key.
+        for key in spec.keys.iter().filter(|key| key.is_required && !has_unknown_key) {
+            if !table.keys().any(|name| key.is_named(name.get_ref())) {
                 let missing = opened.bad(format!("{} is missing the required key `{}`", spec.title, key.name));
-                Err(missing.help(format!("{} The value must be {}.", key.doc, key.shape.wanted())))
+                report(missing.help(format!("{} The value must be {}.", key.doc, key.shape.wanted())))?;
             }
-            None => Ok(opened),
         }
+        Ok(opened)
+    }
+
+    fn add(&mut self, key: &KeySpec, mut entry: TableEntry<'a>) -> Read<()> {
+        key.shape.check(&entry.item)?;
+        if let Some(former) = key.former_name.filter(|_| self.has(key.name)) {
+            let twice = format!("`{former}` is the former name of `{}`, and both are set", key.name);
+            return Err(self.source.mistake(&entry.key_span, twice).help(format!("remove `{former}`")));
+        }
+        entry.item.key = key.name;
+        self.entries.push(entry);
+        Ok(())
+    }
+
+    /// Returns whether any key in the table or in a nested table satisfies `is_wanted`, which also receives the key's value if it
+    /// is a string.
+    pub(in crate::scenario) fn has_nested(&self, is_wanted: impl Fn(&str, &str) -> bool) -> bool {
+        descendants(self.table).iter().any(|(key, value)| is_wanted(key.get_ref(), value.get_ref().as_str().unwrap_or_default()))
     }
 
     fn unknown(&self, entry: &TableEntry<'a>) -> ScenarioError {

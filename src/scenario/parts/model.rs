@@ -20,6 +20,10 @@ use crate::scenario::parts::security_model::Security;
 use crate::time::{Duration, Instant};
 
 /// The complete description of a run, except for its seed.
+///
+/// A run uses the fields, and a trace stores `text` and `settings`. Methods such as [`Scenario::with_settings`] and
+/// [`Scenario::with_fault`] keep the two consistent, so prefer them to editing a field. An edited field affects the run and
+/// survives those methods unless they change the same field, but a trace does not record it. See [`Scenario::matches_text`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Scenario {
     /// The name that identifies the scenario on the command line.
@@ -90,7 +94,7 @@ pub struct Scenario {
     pub no_effect: Vec<String>,
     /// The warnings from the parser.
     pub notes: Vec<String>,
-    /// The source text of the scenario.
+    /// The text from which the fields were read. Editing the text does not change the fields.
     pub text: String,
     /// The name of the scenario's file.
     pub file: String,

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use toml::{Table, Value};
 
 use crate::event::FaultIndex;
+use crate::scenario::changes::add::read_extended;
 use crate::scenario::error::{Read, ScenarioError, SourceText};
 use crate::scenario::format::canonical::normalized;
 use crate::scenario::format::document::{KeyItem, ReadTable, parse};
@@ -17,6 +18,7 @@ use crate::scenario::parts::geography::Line;
 use crate::scenario::parts::model::Scenario;
 use crate::scenario::reader::read::check_size;
 use crate::scenario::reader::regions::place_name;
+use crate::scenario::value::Document;
 use crate::time::Duration;
 
 /// The text of a scenario, and the name that identifies it in error messages.
@@ -44,7 +46,7 @@ impl Scenario {
     #[must_use]
     pub fn line_faults(&self) -> BTreeMap<FaultIndex, String> {
         let Some(line) = &self.geography.line else { return BTreeMap::new() };
-        let root: Table = self.text.parse().unwrap_or_default();
+        let root = self.table().unwrap_or_default();
         let faults = root.get("faults").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_table);
         let keys = |fault: &Table| -> String {
             let timeless = fault.iter().filter(|(key, _)| !["at", "after", "delay-after"].contains(&key.as_str()));
@@ -108,8 +110,10 @@ fn beside(file: &ScenarioFile, other: &str) -> Read<Scenario> {
         table.get("from").map_or(Ok(()), |item| expect(item, root.need("name").written(), "this cluster"))?;
         Ok(true)
     })?;
-    let line = if has_line { String::new() } else { format!("\n[line]\nto = \"{other}\"\n") };
-    Scenario::read(&format!("{}{line}", file.text), &file.name)
+    let document = Document::parse(&file.text, &file.name)?;
+    let written = document.text.len();
+    let document = if has_line { document } else { document.with_table("line", Document::of("to", other)) };
+    read_extended(&document, written, &file.name, &[])
 }
 
 fn distance_to_other(scenario: &Scenario) -> Option<Duration> {

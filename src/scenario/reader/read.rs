@@ -5,6 +5,8 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
+use toml::de::DeTable;
+
 use crate::choice::Luck;
 use crate::client::admin::AdminSetup;
 use crate::config::known::{HIDDEN, is_password};
@@ -38,6 +40,7 @@ use crate::scenario::reader::services::services;
 use crate::scenario::reader::timing::{clocks, disk, network};
 use crate::scenario::reader::topics::{auto_created, topics};
 use crate::scenario::reader::vary::vary;
+use crate::scenario::value::Document;
 use crate::time::{Duration, Instant};
 
 /// The maximum size of a scenario in bytes. The limit is large enough for the scenario of a long `tribunal shell` session.
@@ -58,6 +61,7 @@ const KIND_VALUES: [ScenarioKind; 7] = [
 
 impl Scenario {
     /// Parses a scenario from its text, or returns the first error in it. `file_name` identifies the text in error messages.
+    /// [`Scenario::errors`] returns the other errors as well.
     pub fn read(text: &str, file_name: &str) -> Result<Self, ScenarioError> {
         read_with(text, file_name, &[])
     }
@@ -74,7 +78,7 @@ impl Scenario {
     /// Returns an error that points into `KEY=VALUE` if a setting is invalid.
     pub fn with_settings(&self, settings: &[(String, String)]) -> Result<Self, ScenarioError> {
         let all: Vec<_> = self.settings.iter().chain(settings).cloned().collect();
-        read_with(&self.text, &self.file, &all)
+        Ok(self.with_edits_on(read_with(&self.text, &self.file, &all)?))
     }
 
     /// Returns the users who authenticate with tokens in the run with `seed`.
@@ -146,13 +150,28 @@ pub(in crate::scenario) fn read_drawn(text: &str, file: &str, settings: &[(Strin
 /// Parses a scenario. If `tries_all` is true, the parser also validates the alternative settings that this run does not use.
 fn read_parts(text: &str, file: &str, settings: &[(String, String)], tries_all: bool) -> Read<Scenario> {
     let source = SourceText::new(file, text);
-    let document = parse(source)?;
-    if let Some(hidden) = hide_passwords(text, document.get_ref()) {
+    read_root(source, parse(source)?.get_ref(), settings, tries_all)
+}
+
+pub(in crate::scenario) fn read_document(document: &Document, file: &str, settings: &[(String, String)]) -> Read<Scenario> {
+    check_size(&document.text, file)?;
+    read_root(SourceText::new(file, &document.text), &document.values(), settings, true)
+}
+
+/// Reads the values of a scenario, which come either from a file or from a [`Document`].
+pub(super) fn read_root(
+    source: SourceText<'_>,
+    table: &DeTable<'_>,
+    settings: &[(String, String)],
+    tries_all: bool,
+) -> Read<Scenario> {
+    let SourceText { text, file, .. } = source;
+    if let Some(hidden) = hide_passwords(text, table) {
         return read_parts(&hidden, file, settings, tries_all);
     }
     let hidden = |(key, value): &(String, String)| (key.clone(), if is_password(key) { HIDDEN.to_owned() } else { value.clone() });
     let settings: Vec<(String, String)> = settings.iter().map(hidden).collect();
-    let root = ReadTable::open(source, document.get_ref(), document.span(), &SCENARIO)?;
+    let root = ReadTable::open(source, table, 0..0, &SCENARIO)?;
     let written: Vec<String> = settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
     let given: Vec<Given<'_>> = settings.iter().zip(&written).map(|((key, value), text)| from_command(key, value, text)).collect();
     let rules = rules(&root)?;
@@ -202,9 +221,19 @@ fn from_command<'a>(key: &str, value: &str, text: &'a str) -> Given<'a> {
 /// had external clients. The `[[clocks]]` entry stores the wall-clock time of the machine that ran those clients.
 fn has_applications(root: &ReadTable<'_>) -> bool {
     let has_own = ["producers", "consumers"].into_iter().any(|list| root.get(list).is_some());
-    !has_own
-        || root.get("services").is_some()
-        || root.get("clocks").is_some_and(|item| item.source.text.contains("\n[[clocks]]\nprocess = \"admin\""))
+    let clocks = root.get("clocks").and_then(|item| item.items().ok()).unwrap_or_default();
+    let is_admin = |clock: &KeyItem<'_>| clock.value.get("process").and_then(|name| name.get_ref().as_str()) == Some(ADMIN_ID);
+    !has_own || root.get("services").is_some() || clocks.iter().any(is_admin)
+}
+
+/// Returns whether a client uses transactions with any of the scenario's settings. The clients cannot be parsed first, because
+/// their tables refer to topics.
+fn has_transactions(root: &ReadTable<'_>, settings: &Settings<'_>) -> bool {
+    let enables = |key: &str, value: &str| {
+        let setting = if key == "setting" { value } else { key };
+        setting.ends_with("transactional.id") || (key.ends_with("commit") && value == "transaction")
+    };
+    root.has_nested(enables) || settings.has(enables)
 }
 
 /// Parses the parts of a scenario in dependency order.
@@ -227,8 +256,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>) -> Read<Scenario> {
             topic_sizes(&topics, auto_created(root, &topics, &cluster)?, &admin_commands),
             &clients,
             &cluster.config,
-            // The producer configurations have not been parsed yet, because the producer tables refer to topics.
-            root.get("producers").is_some_and(|item| item.source.text.contains("transactional.id")),
+            has_transactions(root, settings),
             has_applications(root),
         ),
         clients,

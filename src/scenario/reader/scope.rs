@@ -49,6 +49,9 @@ impl NamesInScope {
     /// Collects the names that an already parsed scenario defines.
     pub(in crate::scenario) fn of(scenario: &Scenario) -> Self {
         let clients = ClientNames::of(scenario);
+        let writes = scenario.consumers.iter().filter_map(|consumer| consumer.setup.application.writes.as_ref());
+        let mut configs =
+            scenario.producers.iter().map(|producer| &producer.setup.config).chain(writes.map(|writes| &writes.config));
         let has_applications = !scenario.services.is_empty() || (scenario.producers.is_empty() && scenario.consumers.is_empty());
         Self {
             brokers: scenario.cluster.brokers,
@@ -59,7 +62,7 @@ impl NamesInScope {
                 topic_sizes(&scenario.topics, auto_created_topics(scenario), &scenario.admin_commands),
                 &clients,
                 &scenario.cluster.config,
-                scenario.producers.iter().any(|producer| producer.setup.config.transactional_id.is_some()),
+                configs.any(|config| config.transactional_id.is_some()),
                 has_applications,
             ),
             clients,

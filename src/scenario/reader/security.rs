@@ -250,9 +250,8 @@ fn users_of_clients(root: &ReadTable<'_>, scope: &NamesInScope, settings: &Setti
         ("consumers", &CONSUMER, Some(Owner::Consumer)),
         ("services", &SERVICE, None),
     ];
-    // Avoid scanning the clients for `user` keys if possible, because a live session reparses its scenario text after every
-    // command, and that text can be long.
-    let is_needed = !scope.users.is_empty() || !settings.is_empty() || root.source.text.contains("user");
+    // Avoid opening the tables of the clients if possible, because a live session is read again after every command.
+    let is_needed = !scope.users.is_empty() || !settings.is_empty() || root.has_nested(|key, _| key == "user");
     for (list, spec, owner) in lists.into_iter().filter(|_| is_needed) {
         for table in root.tables(list, spec)? {
             let id = table.need("id").text()?;

@@ -76,7 +76,7 @@ impl Scenario {
         let scenario = whole.or_else(|| read(&drawn))?;
         // Keep the randomly chosen settings separate from the user's settings. The random settings can be derived again from the
         // seed, and only the user's settings determine which expected result applies.
-        Some((Self { settings: self.settings.clone(), functions: self.functions, vary: Vec::new(), ..scenario }, drawn))
+        Some((Self { settings: self.settings.clone(), vary: Vec::new(), ..self.with_edits_on(scenario) }, drawn))
     }
 
     /// Selects one value for each setting that the user has not specified.

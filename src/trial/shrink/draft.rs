@@ -68,9 +68,8 @@ impl Draft {
         Some(draft)
     }
 
-    /// Parses the scenario's text. A seed that exceeds the range of `toml`'s integers is replaced.
     pub(super) fn parse(scenario: &Scenario) -> Option<Self> {
-        scenario.text.parse().ok().or_else(|| scenario.with_seed(1).ok()?.text.parse().ok()).map(Self)
+        scenario.table().map(Self)
     }
 
     fn silence(&mut self, client: &str, end: Duration) {

@@ -87,8 +87,7 @@ impl PromptCluster {
 
     /// Converts the commands that the session has run so far into a scenario.
     pub(super) fn scenario(&self) -> Result<Scenario, CommandError> {
-        let read = Scenario::read(&self.live.save(), "session");
-        read.map_err(|mistake| CommandError::from_mistake(ErrorCode::UnknownServerError, &mistake))
+        self.live.scenario().map_err(|mistake| CommandError::from_mistake(ErrorCode::UnknownServerError, &mistake))
     }
 
     /// Returns a message about the simulator assertion that ended the simulation, or an empty string if no assertion has failed.

@@ -9,7 +9,7 @@ use std::fmt;
 use tribunal::error::ErrorCode;
 use tribunal::ids::{BrokerId, ProcessId};
 use tribunal::live::{Live, Struck};
-use tribunal::scenario::AnswerSpec;
+use tribunal::scenario::{AnswerSpec, Document, Literal};
 use tribunal::time::Duration;
 
 use super::cluster::PromptCluster;
@@ -68,12 +68,12 @@ pub(super) fn process_fault(kind: &'static str, options: &Options) -> Result<Lin
         let (live, names) = (&mut cluster.live, targets.join(", "));
         let is_restart = kind == "restart";
         // Do not add a fault to the session if it would have no effect.
-        let fault = format!("{kind} = {}", list(&targets));
-        let matched = live.matched_by(&fault).unwrap_or_default().concat();
+        let fault = Document::of(kind, list(&targets));
+        let matched = live.targets_of(fault.clone()).unwrap_or_default().concat();
         if are_all(live, &matched, is_restart) {
             return Ok(format!("{names}: already {}", if is_restart { "up" } else { "down" }));
         }
-        let struck = start(live, &fault, None)?;
+        let struck = start(live, fault, None)?;
         if is_restart {
             restart_after_shutdown(live, &struck)?;
         }
@@ -114,8 +114,8 @@ pub(super) fn stop_servers(options: &Options) -> Result<LineAction, CommandError
     let targets = targets("stop", options)?;
     LineAction::run(move |cluster| {
         let (live, names) = (&mut cluster.live, targets.join(", "));
-        let fault = format!("shutdown = {}", list(&targets));
-        let mut matched = live.matched_by(&fault).unwrap_or_default();
+        let fault = Document::of("shutdown", list(&targets));
+        let mut matched = live.targets_of(fault.clone()).unwrap_or_default();
         if are_all(live, &matched.concat(), false) {
             return Ok(format!("{names}: already down"));
         }
@@ -128,11 +128,11 @@ pub(super) fn stop_servers(options: &Options) -> Result<LineAction, CommandError
         }
         if stages.len() > 1 {
             for stage in stages.values() {
-                start(live, &format!("shutdown = {}", list(&names_of(live, stage))), None)?;
+                start(live, Document::of("shutdown", list(&names_of(live, stage))), None)?;
                 wait_for_shutdown(live, stage)?;
             }
         } else {
-            matched = start(live, &fault, None)?.matched;
+            matched = start(live, fault, None)?.matched;
             wait_for_shutdown(live, &matched.concat())?;
         }
         let named = targets.iter().zip(&matched).map(|(target, processes)| with_processes(live, target, processes));
@@ -155,7 +155,7 @@ fn restart_after_shutdown(live: &mut Live, struck: &Struck) -> Result<(), Comman
     let stopping = shutting_down(live, &struck.matched.concat());
     if !stopping.is_empty() {
         wait_for_shutdown(live, &stopping)?;
-        start(live, &format!("restart = {}", list(&names_of(live, &stopping))), None)?;
+        start(live, Document::of("restart", list(&names_of(live, &stopping))), None)?;
     }
     Ok(())
 }
@@ -176,7 +176,7 @@ fn names_of(live: &Live, processes: &[ProcessId]) -> Vec<String> {
 
 pub(super) fn pause(options: &mut Options) -> Result<LineAction, CommandError> {
     let targets = targets("pause", options)?;
-    let (fault, description) = (format!("pause = {}", list(&targets)), format!("pause {}", targets.join(", ")));
+    let (fault, description) = (Document::of("pause", list(&targets)), format!("pause {}", targets.join(", ")));
     let sides = vec![Side { targets, processes: Vec::new() }];
     lasting(fault, ActiveFault { number: 0, sides, description, ended_by: "resume" })
 }
@@ -193,11 +193,11 @@ pub(super) const CUT_OPTIONS: AllowedOptions = AllowedOptions { bare: "one-way",
 pub(super) fn cut(options: &mut Options) -> Result<LineAction, CommandError> {
     let [a, b] = options.words()[..] else { return Err(usage_error("cut")) };
     let (a, b) = (server_names(a), server_names(b));
-    let (one_way, arrow) = if options.has("one-way") { ("\none-way = true", "->") } else { ("", "|") };
-    let (flap, often) = options.get("flap-every").map_or_else(Default::default, |every| {
-        (format!("\nflap-every = {}", quoted(&in_one_unit(every))), format!(", on and off every {every}"))
-    });
-    let fault = format!("cut = [{}, {}]{one_way}{flap}", side(&a), side(&b));
+    let (one_way, every) = (options.has("one-way"), options.get("flap-every"));
+    let arrow = if one_way { "->" } else { "|" };
+    let often = every.map_or_else(String::new, |every| format!(", on and off every {every}"));
+    let fault = Document::of("cut", vec![side(&a), side(&b)]).with_some("one-way", one_way.then_some(true));
+    let fault = fault.with_some("flap-every", every.map(in_one_unit));
     let description = format!("cut {a} {arrow} {b}{often}");
     lasting(fault, ActiveFault { number: 0, sides: vec![Side::new(&a), Side::new(&b)], description, ended_by: "heal" })
 }
@@ -205,12 +205,12 @@ pub(super) fn cut(options: &mut Options) -> Result<LineAction, CommandError> {
 pub(super) fn loss(options: &mut Options) -> Result<LineAction, CommandError> {
     let [from, to, percent] = options.words()[..] else { return Err(usage_error("loss")) };
     let (from, to, percent) = (server_names(from), server_names(to), percent.trim_end_matches('%'));
-    // `parse` also accepts `inf` and `1e9`, which are not valid percentages in a scenario.
-    let is_number = percent.chars().all(|letter| letter.is_ascii_digit() || letter == '.') && percent.parse::<f64>().is_ok();
-    if !is_number {
+    // TOML also accepts `inf` and `1e9`, which are not valid percentages in a scenario.
+    let is_decimal = percent.chars().all(|letter| letter.is_ascii_digit() || letter == '.');
+    let Some(number) = Literal::parse(percent, "loss").ok().filter(|_| is_decimal) else {
         return Err(CommandError::invalid(format!("invalid percentage `{percent}`: expected a value such as 10%")));
-    }
-    let fault = format!("loss = {{ from = {}, to = {}, percent = {percent} }}", side(&from), side(&to));
+    };
+    let fault = Document::of("loss", link(&from, &to).with("percent", number));
     let description = format!("loss {from} -> {to} {percent}%");
     lasting(fault, ActiveFault { number: 0, sides: vec![Side::new(&from), Side::new(&to)], description, ended_by: "heal" })
 }
@@ -222,8 +222,7 @@ pub(super) fn delay(options: &mut Options) -> Result<LineAction, CommandError> {
         _ => return Err(usage_error("delay")),
     };
     let (from, to) = (server_names(from), server_names(to));
-    let up_to = most.map_or_else(String::new, |most| format!(", up-to = {}", quoted(&in_one_unit(most))));
-    let fault = format!("delay = {{ from = {}, to = {}, by = {}{up_to} }}", side(&from), side(&to), quoted(&in_one_unit(by)));
+    let fault = Document::of("delay", link(&from, &to).with("by", in_one_unit(by)).with_some("up-to", most.map(in_one_unit)));
     let description = format!("delay {from} -> {to} {by}{}", most.map_or_else(String::new, |most| format!(" to {most}")));
     lasting(fault, ActiveFault { number: 0, sides: vec![Side::new(&from), Side::new(&to)], description, ended_by: "heal" })
 }
@@ -231,12 +230,12 @@ pub(super) fn delay(options: &mut Options) -> Result<LineAction, CommandError> {
 pub(super) fn answer(options: &mut Options) -> Result<LineAction, CommandError> {
     let [text] = options.words()[..] else { return Err(usage_error("response")) };
     let spec = AnswerSpec::read(text).map_err(CommandError::invalid)?;
-    let (fault, description) = (format!("response = {}", quoted(text)), format!("response {text}"));
+    let (fault, description) = (Document::of("response", text), format!("response {text}"));
     if spec.times.is_none() {
         return lasting(fault, ActiveFault { number: 0, sides: Vec::new(), description, ended_by: "heal" });
     }
     LineAction::run(move |cluster| {
-        start(&mut cluster.live, &fault, None)?;
+        start(&mut cluster.live, fault, None)?;
         Ok(format!("{}  {description}", cluster.live.now()))
     })
 }
@@ -244,9 +243,9 @@ pub(super) fn answer(options: &mut Options) -> Result<LineAction, CommandError> 
 pub(super) fn skew(options: &mut Options) -> Result<LineAction, CommandError> {
     let [process, by] = options.words()[..] else { return Err(usage_error("skew")) };
     let (process, by) = (server_names(process), by.to_owned());
-    let fault = format!("clock-jump = {{ process = {}, by = {} }}", quoted(&process), quoted(&in_one_unit(&by)));
+    let fault = Document::of("clock-jump", Document::of("process", &process).with("by", in_one_unit(&by)));
     LineAction::run(move |cluster| {
-        let struck = start(&mut cluster.live, &fault, None)?;
+        let struck = start(&mut cluster.live, fault, None)?;
         let matched: Vec<ProcessId> = struck.matched.concat();
         let process = in_brackets(&cluster.live, &process, &matched);
         Ok(format!("{}  the wall clock of {process} jumps by {by}", cluster.live.now()))
@@ -259,7 +258,7 @@ pub(super) fn drift(options: &mut Options) -> Result<LineAction, CommandError> {
     let ppm: i64 = ppm.parse().map_err(|_| {
         CommandError::invalid(format!("invalid drift rate `{ppm}`: expected an integer in ppm, such as 20000 for 2%"))
     })?;
-    let fault = format!("clock-drift = {{ process = {}, ppm = {ppm} }}", quoted(&process));
+    let fault = Document::of("clock-drift", Document::of("process", &process).with("ppm", ppm));
     let description = format!("drift {process} {ppm} ppm");
     lasting(fault, ActiveFault { number: 0, sides: vec![Side::new(&process)], description, ended_by: "heal" })
 }
@@ -295,7 +294,7 @@ pub(super) fn server_names(text: &str) -> String {
 }
 
 /// Starts a fault that stays active until a command ends it. The cluster assigns a number that identifies the fault.
-fn lasting(fault: String, active: ActiveFault) -> Result<LineAction, CommandError> {
+fn lasting(fault: Document, active: ActiveFault) -> Result<LineAction, CommandError> {
     LineAction::run(move |cluster| {
         let duration_key = if active.ended_by == "resume" { "resume-after" } else { "heal-after" };
         let live = &mut cluster.live;
@@ -303,7 +302,7 @@ fn lasting(fault: String, active: ActiveFault) -> Result<LineAction, CommandErro
         if active.ended_by == "resume" && targets.all(|name| live.is_named_up(name) == Some(false)) {
             return Err(CommandError::invalid("cannot pause a process that is down"));
         }
-        let struck = start(live, &fault, Some(duration_key))?;
+        let struck = start(live, fault, Some(duration_key))?;
         let active = active.struck(live, &struck);
         let text = format!("{}  {active}, until `{}`", live.now(), active.ended_by);
         cluster.faults.push(active);
@@ -356,9 +355,9 @@ fn in_brackets(live: &Live, target: &str, processes: &[ProcessId]) -> String {
 }
 
 /// Starts a fault. `duration_key` is the scenario key for the fault's duration, if the fault has a duration.
-fn start(live: &mut Live, fault: &str, duration_key: Option<&'static str>) -> Result<Struck, CommandError> {
+fn start(live: &mut Live, fault: Document, duration_key: Option<&'static str>) -> Result<Struck, CommandError> {
     let started =
-        live.fault(fault, duration_key).map_err(|mistake| CommandError::from_mistake(ErrorCode::InvalidRequest, &mistake))?;
+        live.inject(fault, duration_key).map_err(|mistake| CommandError::from_mistake(ErrorCode::InvalidRequest, &mistake))?;
     // A role can match no process, for example when a partition has no leader.
     if started.was_missed {
         return Err(CommandError::invalid("the fault's target matches no process, so nothing happened"));
@@ -385,8 +384,12 @@ fn end(cluster: &mut PromptCluster, is_selected: impl Fn(&ActiveFault) -> bool) 
     Ok(text)
 }
 
-/// Formats one side of a link, such as `b1` or `b1,b2`. A role is not split, because it can contain a comma.
-fn side(text: &str) -> String {
+fn link(from: &str, to: &str) -> Document {
+    Document::of("from", side(from)).with("to", side(to))
+}
+
+/// Returns one side of a link, such as `b1` or `b1,b2`. A role is not split, because it can contain a comma.
+fn side(text: &str) -> Literal {
     list(&split_side(text))
 }
 
@@ -394,16 +397,7 @@ fn split_side(text: &str) -> Vec<String> {
     if text.contains('(') { vec![text.to_owned()] } else { text.split(',').map(str::to_owned).collect() }
 }
 
-/// Formats a single name as a TOML string, and several names as a TOML array.
-fn list(names: &[String]) -> String {
-    match names {
-        [name] => quoted(name),
-        names => format!("[{}]", names.iter().map(|name| quoted(name)).collect::<Vec<_>>().join(", ")),
-    }
-}
-
-/// Formats a TOML string. Characters that would need escaping are removed, because no valid name contains them.
-fn quoted(text: &str) -> String {
-    let kept: String = text.chars().filter(|letter| !letter.is_control() && !matches!(letter, '"' | '\\')).collect();
-    format!("\"{kept}\"")
+/// Returns a single name as a string, and several names as a list.
+fn list(names: &[String]) -> Literal {
+    if let [name] = names { name.into() } else { names.to_vec().into() }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use tribunal::live::{Live, Recorded};
-use tribunal::scenario::Scenario;
+use tribunal::scenario::{FaultAction, Scenario};
 
 use super::cluster::{PromptCluster, remember};
 use super::commands::{self, Completer, LineAction, ReadLine, find_tool};
@@ -118,7 +118,8 @@ impl PromptSession {
             }
             Ok(struck) => {
                 // A shutdown takes time, and a script must not continue with the next server until the shutdown is complete.
-                if keys.lines().any(|line| line.trim_start().starts_with("shutdown")) {
+                let faults = self.cluster.live.fault_specs();
+                if faults.get(struck.number).is_some_and(|fault| matches!(fault.action, FaultAction::ShutDown { .. })) {
                     self.cluster.live.wait_for_end(&struck.matched.concat(), SERVER_TIME_MAX);
                 }
                 LineReply::of("")

@@ -3,7 +3,7 @@
 
 use tribunal::event::FaultIndex;
 use tribunal::live::Live;
-use tribunal::scenario::{AnswerSpec, FaultAction, Scenario};
+use tribunal::scenario::{AnswerSpec, Document, FaultAction, Scenario};
 
 use crate::commands::problem::Problem;
 
@@ -38,8 +38,7 @@ pub(super) struct HarmedAnswers {
 pub(super) fn strike(live: &mut Live, answers: &[String]) -> Result<Vec<HarmedAnswers>, Problem> {
     let struck = answers.iter().map(|text| {
         let has_end = AnswerSpec::read(text).is_ok_and(|spec| spec.times.is_some());
-        let action = format!("answer = {}", toml::Value::from(text.as_str()));
-        let struck = live.fault(&action, (!has_end).then_some("heal-after"))?;
+        let struck = live.inject(Document::of("answer", text), (!has_end).then_some("heal-after"))?;
         Ok(HarmedAnswers { text: text.clone(), fault: index(struck.number), count: 0 })
     });
     struck.collect()

@@ -6,6 +6,7 @@
 //! ```
 
 use serde::Serialize;
+use tribunal::scenario::Document;
 
 /// The prefix of every animation URL fragment.
 pub const PICTURE: &str = "picture";
@@ -87,10 +88,10 @@ impl Strike {
     }
 
     pub(super) fn fault(&self) -> String {
-        let at = &self.at;
+        let fault = Document::of("at", &self.at);
         match self.ends.as_slice() {
-            [one, other] => format!("at = \"{at}\", cut = [\"{one}\", \"{other}\"], heal-after = \"{CUT}\""),
-            ends => format!("at = \"{at}\", crash = \"{}\", restart-after = \"{DOWN}\"", ends.concat()),
+            [_, _] => fault.with("cut", self.ends.clone()).with("heal-after", CUT).one_line(),
+            ends => fault.with("crash", ends.concat()).with("restart-after", DOWN).one_line(),
         }
     }
 }
