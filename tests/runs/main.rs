@@ -40,6 +40,7 @@ mod scenario_format;
 mod scenario_groups;
 mod scenario_mistakes;
 mod scenario_settings;
+mod scenario_values;
 mod scenarios;
 mod security;
 mod shrink;

@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::ops::Range;
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
-use tribunal::scenario::ScenarioError;
+use tribunal::scenario::{Scenario, ScenarioError};
 use tribunal::trace::keys::is_plain;
 
 use super::output::shown;
@@ -28,6 +28,8 @@ pub(crate) enum Problem {
         message: String,
         help: Option<String>,
     },
+    /// All errors of one scenario file.
+    Several(Vec<Self>),
     /// The process that reads the output has closed the pipe, as in `tribunal run … | head`. No message is printed. A command
     /// that only prints text exits with status 0, and any other command exits with status 141.
     ClosedPipe,
@@ -50,6 +52,7 @@ impl Problem {
     fn report(&self) -> String {
         let (message, help) = match self {
             Self::Scenario { message, help, .. } | Self::Other { message, help } => (message.as_str(), help),
+            Self::Several(problems) => return problems.iter().map(Self::report).collect::<Vec<_>>().join("\n\n"),
             Self::ClosedPipe => ("standard output was closed", &None),
         };
         let mut report = Group::with_title(Level::ERROR.primary_title(lines(message)));
@@ -66,6 +69,15 @@ impl Problem {
 
 impl From<ScenarioError> for Problem {
     fn from(mistake: ScenarioError) -> Self {
+        let all = Scenario::errors(&mistake.source_text, &mistake.file);
+        // If the error is in an option such as `--set`, its text is not a scenario, and so the list starts with another error.
+        let is_in_file = all.len() > 1 && all.first() == Some(&mistake);
+        if is_in_file { Self::Several(all.into_iter().map(Self::located).collect()) } else { Self::located(mistake) }
+    }
+}
+
+impl Problem {
+    fn located(mistake: ScenarioError) -> Self {
         let location = format!("{}:{}:{}", mistake.file, mistake.line, mistake.column);
         if mistake.source_text.is_empty() {
             return Self::Other { message: format!("{}: {}", mistake.file, mistake.message), help: mistake.help };

@@ -107,6 +107,14 @@ fn bad_input_ends_with_status_2_a_place_and_a_suggestion() {
 }
 
 #[test]
+fn all_errors_of_a_file_are_printed() {
+    let text = format!("{GOOD}\n[[faults]]\nat = \"1ms\"\ncrash = \"b9\"\n[[faults]]\nat = \"1ms\"\ncrush = \"b1\"\n");
+    let (status, printed) = run_text("two-errors.toml", text);
+    assert_eq!((status, printed.matches("error: ").count()), (2, 2), "{printed}");
+    assert!(printed.contains("`b9`") && printed.contains("`crush`"), "{printed}");
+}
+
+#[test]
 fn a_file_that_is_not_a_scenario_is_an_error() {
     let folder = scratch("a-directory");
     let output = tribunal(&["run", &folder.to_string_lossy()]);
