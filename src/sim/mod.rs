@@ -24,32 +24,43 @@
 //! | [`host`] | three interchangeable ways to drive a simulation |
 
 pub(crate) mod assertion;
+#[path = "transport/delivery.rs"]
 mod carry;
 mod chaos;
 pub mod clock;
+#[path = "transport/connecting.rs"]
 mod connecting;
 pub mod disk;
 mod distances;
 pub mod effect;
 mod event_log;
 mod faults;
+#[path = "world/follow.rs"]
 mod follow;
+#[path = "world/growth.rs"]
 mod growth;
+#[path = "transport/handshakes.rs"]
 mod handshakes;
 pub mod host;
 pub mod inputs;
 mod lifecycle;
+#[path = "transport/network.rs"]
 mod network;
+#[path = "world/outside.rs"]
 pub mod outside;
 mod process;
 mod queue;
+#[path = "world/report.rs"]
 pub mod report;
+#[path = "transport/retransmission.rs"]
 mod retransmission;
 mod roles;
 mod script;
+#[path = "world/service.rs"]
 mod service;
 mod setup;
 mod startup;
+#[path = "transport/tokens.rs"]
 mod tokens;
 pub mod world;
 

@@ -11,10 +11,12 @@
 //! * `strike` starts and ends faults.
 //! * `links`, `answers`, `disks` and `shutdown` each implement one kind of fault.
 
+#[path = "../transport/answers.rs"]
 pub(super) mod answers;
 mod disks;
 pub(super) mod links;
 mod shutdown;
+#[path = "../world/faults.rs"]
 mod strike;
 mod targets;
 mod triggers;
