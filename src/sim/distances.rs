@@ -1,38 +1,69 @@
-//! The extra message latency between regions and on the link to another cluster.
+//! The message latency between processes, which depends on their racks and regions.
 
 use super::process::ProcessIndex;
 use crate::choice::Odds;
 use crate::ids::ProcessId;
-use crate::scenario::Geography;
+use crate::scenario::Scenario;
 
 #[derive(Debug)]
-pub(super) struct DistanceTable {
-    /// The index of each process's location.
-    places: Vec<Option<usize>>,
-    place_count: usize,
-    /// The one-way latency in microseconds (half the round-trip time) for every pair of locations, in row-major order.
-    one_way: Vec<u64>,
+pub(super) struct Latencies {
+    default: Odds,
+    racks: PairTable<Odds>,
+    /// The extra one-way latency in microseconds (half the round-trip time) between regions and on the link to another cluster.
+    regions: PairTable<u64>,
 }
 
-impl DistanceTable {
-    /// Builds the table, or returns `None` if the scenario defines no locations. `processes` must be in index order.
-    pub(super) fn new(geography: &Geography, processes: impl Iterator<Item = ProcessId>) -> Option<Self> {
-        if geography.is_empty() {
-            return None;
+impl Latencies {
+    /// Builds the tables. `processes` holds each process and its rack, in index order.
+    pub(super) fn new(scenario: &Scenario, processes: &[(ProcessId, Option<&str>)]) -> Self {
+        let (default, geography, racks) = (scenario.network.latency, &scenario.geography, scenario.cluster.all_racks());
+        let law = |one: &str, other: &str| {
+            let is_pair = |(a, b, _): &&(String, String, Odds)| (a == one && b == other) || (a == other && b == one);
+            // The latency configured for a pair of racks applies in both directions.
+            scenario.network.between.iter().find(is_pair).map_or(default, |(_, _, law)| *law)
+        };
+        let racks = PairTable::new(racks.iter().map(String::as_str), processes.iter().map(|(_, rack)| *rack), law);
+        let places = processes.iter().map(|(process, _)| geography.place_of(*process));
+        Self {
+            default,
+            racks,
+            regions: PairTable::new(geography.places(), places, |one, other| geography.distance(one, other).0 / 2),
         }
-        let names: Vec<&str> = geography.places().collect();
-        let number = |process| geography.place_of(process).and_then(|place| names.iter().position(|name| *name == place));
-        let one_way = names.iter().flat_map(|one| names.iter().map(move |other| geography.distance(one, other).0 / 2)).collect();
-        Some(Self { places: processes.map(number).collect(), place_count: names.len(), one_way })
     }
 
-    /// Returns the local latency (`near`) plus the extra delay between the sender's location and the receiver's location.
-    pub(super) fn latency(&self, near: Odds, from: ProcessIndex, to: ProcessIndex) -> Odds {
-        let place = |index: ProcessIndex| self.places.get(index.as_usize()).copied().flatten();
-        let far = place(from).zip(place(to)).and_then(|(from, to)| self.one_way.get(from * self.place_count + to));
-        match (near, far) {
+    #[inline]
+    pub(super) fn between(&self, from: ProcessIndex, to: ProcessIndex) -> Odds {
+        match (self.racks.get(from, to).unwrap_or(self.default), self.regions.get(from, to)) {
             (Odds::Range { low, high, quiet }, Some(far)) => Odds::Range { low: low + far, high: high + far, quiet: quiet + far },
-            _ => near,
+            (near, _) => near,
         }
+    }
+}
+
+/// A value for every pair of locations, which are either racks or regions.
+#[derive(Debug)]
+struct PairTable<T> {
+    /// The index of each process's location.
+    locations: Vec<Option<usize>>,
+    count: usize,
+    /// The values in row-major order.
+    values: Vec<T>,
+}
+
+impl<T: Copy> PairTable<T> {
+    fn new<'n>(
+        names: impl Iterator<Item = &'n str>,
+        locations: impl Iterator<Item = Option<&'n str>>,
+        value: impl Fn(&str, &str) -> T,
+    ) -> Self {
+        let names: Vec<&str> = names.collect();
+        let locations = locations.map(|location| names.iter().position(|name| Some(*name) == location)).collect();
+        let values = names.iter().flat_map(|one| names.iter().map(|other| value(one, other))).collect();
+        Self { locations, count: names.len(), values }
+    }
+
+    fn get(&self, from: ProcessIndex, to: ProcessIndex) -> Option<T> {
+        let location = |index: ProcessIndex| *self.locations.get(index.as_usize())?;
+        self.values.get(location(from)? * self.count + location(to)?).copied()
     }
 }

@@ -2,23 +2,21 @@
 //!
 //! The inputs include calls that advance the time, connections and requests from external clients, and additions to the scenario.
 //!
-//! Invariant: the same scenario, seed and sequence of inputs always produce the same events. While recording is enabled, [`World`]
+//! Invariant: the same scenario, seed and sequence of inputs always produce the same events. While recording is enabled, `World`
 //! therefore logs every external call that changes the simulation.
 
-use super::queue::EventQueue;
 use std::sync::Arc;
 
-use super::world::World;
+use super::queue::EventQueue;
 use crate::error::StorageError;
 use crate::event::canonical::{Field, unknown};
 use crate::event::{ConnectionNumber, Fact, FaultIndex};
 use crate::ids::{CorrelationId, ProcessId};
 use crate::protocol::Request;
-use crate::scenario::Scenario;
 use crate::security::{Identity, Login};
 use crate::time::Instant;
 
-/// A recorded call to a [`World`] method.
+/// A recorded call to a [`World`](super::world::World) method.
 #[derive(Clone, Debug, PartialEq)]
 pub enum WorldInput {
     /// A call to `new` with the scenario's text. This input is always recorded first.
@@ -31,7 +29,7 @@ pub enum WorldInput {
     Connect { client: ProcessId, server: ProcessId },
     /// A call to `send_on`.
     Send { connection: ConnectionNumber, correlation: CorrelationId, request: Request },
-    /// A call to [`World::tell`].
+    /// A call to `tell`.
     Tell { client: ProcessId, fact: Fact },
     /// A call to `hang_up`.
     HangUp { connection: ConnectionNumber },
@@ -50,6 +48,18 @@ pub enum WorldInput {
 pub(super) struct InputLog(Option<Vec<WorldInput>>);
 
 impl InputLog {
+    pub(super) fn starting_with(input: WorldInput) -> Self {
+        Self(Some(vec![input]))
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.0.as_ref().map_or(0, Vec::len)
+    }
+
+    pub(super) fn take(&mut self, into: &mut Vec<WorldInput>) {
+        self.0.iter_mut().for_each(|inputs| into.append(inputs));
+    }
+
     pub(super) fn note(&mut self, input: impl FnOnce() -> WorldInput) {
         if let Some(inputs) = &mut self.0 {
             inputs.push(input());
@@ -67,29 +77,6 @@ impl InputLog {
             _ if is_next => inputs.push(WorldInput::Entries { count: 1 }),
             _ => inputs.push(WorldInput::Until { end, count: 1 }),
         }
-    }
-}
-
-impl World {
-    /// Starts recording the inputs of a newly created simulation.
-    pub fn keep_inputs(&mut self, scenario: &Scenario, seed: u64) {
-        self.outside.inputs.0 = Some(vec![WorldInput::New { text: scenario.text.clone(), seed }]);
-    }
-
-    /// Stops recording inputs and discards any inputs that have not been collected.
-    pub fn forget_inputs(&mut self) {
-        self.outside.inputs.0 = None;
-    }
-
-    /// Returns the number of recorded inputs that have not yet been collected.
-    #[must_use]
-    pub fn input_count(&self) -> usize {
-        self.outside.inputs.0.as_ref().map_or(0, Vec::len)
-    }
-
-    /// Moves the inputs recorded since the previous call to the end of `into`, in order.
-    pub fn take_inputs(&mut self, into: &mut Vec<WorldInput>) {
-        self.outside.inputs.0.iter_mut().for_each(|inputs| into.append(inputs));
     }
 }
 

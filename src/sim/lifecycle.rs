@@ -1,4 +1,4 @@
-//! Starts, crashes, restarts, pauses and resumes processes, and creates a [`Turn`] for each input that a process handles.
+//! The transitions of a single process: starting, ending, pausing, resuming and setting its timers and clocks.
 //!
 //! A running process is *free*, *busy* (still handling its last input) or *paused*. A busy or paused process queues its inputs in
 //! its inbox, in arrival order. A crash discards the state machine, the inbox and any unapplied effects, but the disk and the clock
@@ -9,279 +9,210 @@
 
 use std::sync::Arc;
 
-use super::disk::{PowerLuck, SimDisk};
-use super::faults::is_random;
-use super::network::Flight;
-use super::process::{PendingInput, ProcessIndex, worse};
+use super::disk::PowerLuck;
+use super::env::SimEnv;
+use super::process::{PendingInput, Process, Slot, worse};
 use super::queue::Timer;
-use super::world::{ProcessChange, Turn, World};
+use super::startup::InitialLogs;
+use super::transport::{Flight, Unfinished};
 use crate::choice::{ChoiceKind, Choices, Odds, Subject};
-use crate::context::{Command, Effect, Input, Message, Moment};
+use crate::context::Effect;
 use crate::event::canonical::Field;
-use crate::event::{CrashKind, DropReason, FaultIndex, WorldFact};
+use crate::event::{CrashKind, FaultIndex, WorldFact};
 use crate::files::{FilePath, Folder};
 use crate::ids::ProcessId;
-use crate::time::{Instant, Trail};
+use crate::time::{Duration, Instant, Trail};
 
-impl World {
-    /// Starts a process that is down.
-    pub(super) fn start(&mut self, index: ProcessIndex, trail: Trail) {
-        assert!(!self.slots[index].is_up, "cannot start a process that is already running");
-        let process = self.keeps_processes.then(|| Arc::new(self.setup.build(index)));
-        self.slots[index].start(process, self.now);
-        let incarnation = self.slots[index].incarnation;
-        let started = self.emit(self.id(index), trail, WorldFact::ProcessStarted { incarnation });
+/// The simulated time that a process takes to handle one input, excluding disk latency.
+pub(super) const TURN_TIME: Duration = Duration(5);
+
+impl Slot {
+    /// Starts the next incarnation. The process counts as busy until it receives its first input.
+    pub fn start(&mut self, process: Option<Arc<Process>>, trail: Trail, env: &mut SimEnv) {
+        assert!(!self.is_up, "cannot start a process that is already running");
+        self.process = process;
+        self.incarnation = self.incarnation.next();
+        self.clock.restart(env.now);
+        self.is_up = true;
+        self.is_busy = true;
+        self.is_unfenced = false;
+        self.is_in_quorum = false;
+        // If the disk is empty, the server formats it and derives the directory ID from its own incarnation number (see
+        // `raft/state`).
+        if self.disk.bytes() == 0 {
+            self.formatted_by = self.incarnation;
+        }
+        let started = env.emit(self.id, trail, WorldFact::ProcessStarted { incarnation: self.incarnation });
         // Go through the event queue, so that the process runs only after all faults scheduled for this instant.
-        self.slots[index].inbox.push_back(PendingInput::Started(started));
-        self.queue.set(index, Timer::TurnEnd, self.now);
-        self.note_process_change(ProcessChange::Started(index));
+        self.inbox.push_back(PendingInput::Started(started));
+        env.queue.set(self.index, Timer::TurnEnd, env.now);
     }
 
-    /// Crashes a process. If the process is already down, the crash can still destroy its disk or its unsynced data.
-    pub(super) fn crash(&mut self, index: ProcessIndex, kind: CrashKind, fault: Option<FaultIndex>, trail: Trail) {
-        let slot = &mut self.slots[index];
-        if !slot.is_up {
-            slot.last_crash = worse(slot.last_crash, kind);
-            return;
-        }
-        let incarnation = slot.incarnation;
-        self.emit(self.id(index), trail, WorldFact::ProcessCrashed { incarnation, kind });
-        self.faults.add_impact(fault, |impact| impact.killed += 1);
-        self.end_process(index, kind);
+    /// Ends the current incarnation and returns the messages that are lost with it.
+    pub fn end(&mut self, crash: CrashKind, env: &mut SimEnv) -> Unfinished {
+        // If a random fault has affected the disk, the data loss can be worse than this crash alone would cause.
+        let suspected = self.suspected_loss.take().unwrap_or(crash);
+        let faulted = self.disk_fault.map_or(crash, |fault| fault.worst_loss);
+        self.last_crash = worse(worse(crash, suspected), faulted);
+        self.process = None;
+        self.is_up = false;
+        self.is_busy = false;
+        // A pause does not survive termination, because the next incarnation is a new process that was never paused.
+        self.pauses = 0;
+        self.deadline = None;
+        self.heartbeat = None;
+        self.is_deadline_queued = false;
+        self.pending_crash = None;
+        env.queue.clear(self.index, Timer::TurnEnd);
+        env.queue.clear(self.index, Timer::Deadline);
+        let unsent = self.pending_effects.drain(..).filter_map(|it| if let Effect::Send(sent) = it { Some(sent) } else { None });
+        let unread = self.inbox.drain(..).filter_map(|it| if let PendingInput::Message(flight) = it { Some(flight) } else { None });
+        (unsent.collect(), unread.collect())
     }
 
-    /// Terminates a process that exits on its own, either with a fatal error or after a controlled shutdown.
-    pub(super) fn exit(&mut self, index: ProcessIndex, error: Option<String>, trail: Trail) {
-        let incarnation = self.slots[index].incarnation;
-        let fact = match error {
-            Some(why) => WorldFact::ProcessHalted { incarnation, why: Arc::new(why) },
-            None => WorldFact::ProcessStopped { incarnation },
-        };
-        self.emit(self.id(index), trail, fact);
-        self.end_process(index, CrashKind::Process);
-    }
-
-    fn end_process(&mut self, index: ProcessIndex, kind: CrashKind) {
-        let (effects, inbox) = self.slots[index].end(kind);
-        self.queue.clear(index, Timer::TurnEnd);
-        self.queue.clear(index, Timer::Deadline);
-        // The trace already shows the process's pending messages as sent, so it must also show that they were dropped.
-        for effect in &effects {
-            if let Effect::Send(outgoing) = effect {
-                self.drop_unsent(index, outgoing);
-            }
-        }
-        self.drop_late_answers(index);
-        for input in inbox {
-            if let PendingInput::Message(flight) = input {
-                self.drop_message(&flight, DropReason::DeadPeer, None);
-            }
-        }
-        for flight in self.network.take_unread(index, None) {
-            self.drop_message(&flight, DropReason::DeadPeer, None);
-        }
-        self.discard_held_of(index, kind);
-        // Close the process's own connections before sending resets. A server in combined mode connects to itself, and must not
-        // send itself a connection reset.
-        for connection in self.network.forget_client(index) {
-            self.leave_connection(connection, DropReason::DeadPeer);
-        }
-        self.note_process_change(ProcessChange::Ended(index));
-        self.schedule_restart(index);
-        self.reset_connections(index, kind);
-    }
-
-    /// Restarts a process that is down, after applying the data loss from its last crash.
-    pub(super) fn restart(&mut self, index: ProcessIndex, fault: Option<FaultIndex>, trail: Trail) {
-        // Apply the data loss at restart rather than at the time of the crash. While the process is down, another crash fault can
-        // destroy more data, or the simulator can decide to protect the disk from data loss.
-        let crash = std::mem::replace(&mut self.slots[index].last_crash, CrashKind::Process);
+    /// Applies the data loss from the last crash to the disk, and returns the severity of that crash.
+    pub fn lose_data(&mut self, fault: Option<FaultIndex>, trail: Trail, env: &mut SimEnv) -> CrashKind {
+        let crash = std::mem::replace(&mut self.last_crash, CrashKind::Process);
+        self.has_lost_data |= crash != CrashKind::Process;
         match crash {
             CrashKind::Process => {}
-            CrashKind::Power => self.lose_unsynced(index, fault, trail),
-            CrashKind::DiskReplaced => self.replace_disk(index, fault, trail),
+            CrashKind::Power => {
+                let losses =
+                    Arc::make_mut(&mut self.disk).lose_power(&mut PowerChoices { process: self.id, choices: &mut env.choices });
+                for loss in losses {
+                    env.emit(self.id, trail, WorldFact::DiskLost { file: loss.file, bytes: loss.bytes });
+                    env.add_impact(fault, |impact| impact.bytes_lost += loss.bytes);
+                }
+            }
+            CrashKind::DiskReplaced => {
+                // The fault's rules were attached to the old disk.
+                self.disk_fault = None;
+                let bytes = std::mem::take(&mut self.disk).bytes();
+                env.emit(self.id, trail, WorldFact::DiskReplaced { bytes });
+                env.add_impact(fault, |impact| impact.bytes_lost += bytes);
+            }
         }
-        self.slots[index].has_lost_data |= crash != CrashKind::Process;
-        self.start(index, trail);
-        // The simulator automatically replaces a voter only if a random fault destroyed the voter's disk. After a scripted fault,
-        // the scenario must contain the admin commands that replace the voter.
-        if crash == CrashKind::DiskReplaced && fault.is_some_and(is_random) {
-            self.replace_voter(index);
+        crash
+    }
+
+    /// Queues an input that the process handles after all faults scheduled for this instant.
+    pub fn deliver_after_faults(&mut self, input: PendingInput, env: &mut SimEnv) {
+        self.inbox.push_back(input);
+        self.wake(env);
+    }
+
+    /// Queues requests that were waiting for a response, behind the inputs that the server has already read.
+    pub fn queue_requests(&mut self, requests: Vec<Arc<Flight>>) {
+        requests.into_iter().for_each(|flight| self.inbox.push_back(PendingInput::Message(flight)));
+    }
+
+    /// Wakes the process if it is idle and has queued inputs. For example, a response that is sent outside a state machine step
+    /// unblocks the next request on its connection.
+    pub fn wake(&mut self, env: &mut SimEnv) {
+        if self.is_free() && !self.inbox.is_empty() {
+            // Mark the process as busy so that no message arriving at this instant is handled first.
+            self.is_busy = true;
+            env.queue.set(self.index, Timer::TurnEnd, env.now);
         }
     }
 
-    fn lose_unsynced(&mut self, index: ProcessIndex, fault: Option<FaultIndex>, trail: Trail) {
-        let slot = &mut self.slots[index];
-        let process = slot.id;
-        let losses = Arc::make_mut(&mut slot.disk).lose_power(&mut PowerChoices { process, choices: &mut self.choices });
-        for loss in losses {
-            self.emit(process, trail, WorldFact::DiskLost { file: loss.file, bytes: loss.bytes });
-            self.faults.add_impact(fault, |impact| impact.bytes_lost += loss.bytes);
-        }
-    }
-
-    fn replace_disk(&mut self, index: ProcessIndex, fault: Option<FaultIndex>, trail: Trail) {
-        let slot = &mut self.slots[index];
-        // The fault's rules were attached to the old disk.
-        slot.disk_fault = None;
-        let bytes = std::mem::replace(&mut slot.disk, Arc::new(SimDisk::default())).bytes();
-        self.emit(self.id(index), trail, WorldFact::DiskReplaced { bytes });
-        self.faults.add_impact(fault, |impact| impact.bytes_lost += bytes);
-    }
-
-    pub(super) fn pause(&mut self, index: ProcessIndex, trail: Trail) {
-        let slot = &mut self.slots[index];
-        if !slot.is_up {
+    pub fn pause(&mut self, trail: Trail, env: &mut SimEnv) {
+        if !self.is_up {
             return;
         }
-        slot.pauses += 1;
-        if slot.pauses == 1 {
-            self.emit(self.id(index), trail, WorldFact::ProcessPaused {});
+        self.pauses += 1;
+        if self.pauses == 1 {
+            env.emit(self.id, trail, WorldFact::ProcessPaused {});
         }
     }
 
     /// Ends one pause. The process resumes only when no other pause is active.
-    pub(super) fn resume(&mut self, index: ProcessIndex, trail: Trail) {
-        let slot = &mut self.slots[index];
-        slot.pauses = slot.pauses.saturating_sub(1);
-        if slot.pauses > 0 {
+    pub fn resume(&mut self, trail: Trail, env: &mut SimEnv) {
+        self.pauses = self.pauses.saturating_sub(1);
+        if self.pauses > 0 {
             return;
         }
-        let has_work = slot.is_busy || !slot.inbox.is_empty();
-        self.emit(self.id(index), trail, WorldFact::ProcessResumed {});
+        let has_work = self.is_busy || !self.inbox.is_empty();
+        env.emit(self.id, trail, WorldFact::ProcessResumed {});
         // If the pause ended before the current input was due to finish, the `TurnEnd` timer is still set. If the
         // timer fired during the pause, set the timer again.
-        if has_work && !self.queue.is_set(index, Timer::TurnEnd) {
-            self.slots[index].is_busy = true;
-            self.queue.set(index, Timer::TurnEnd, self.now);
+        if has_work && !env.queue.is_set(self.index, Timer::TurnEnd) {
+            self.is_busy = true;
+            env.queue.set(self.index, Timer::TurnEnd, env.now);
         }
-    }
-
-    /// Applies the effects of the input that a process has just handled. If another input is waiting, returns the [`Turn`] for that
-    /// input.
-    pub(super) fn take_next_input(&mut self, index: ProcessIndex) -> Option<Turn> {
-        let slot = &mut self.slots[index];
-        // A paused process must not send its pending messages, because SIGSTOP also stops the network threads. The `resume` method
-        // sets the timer again.
-        if slot.pauses > 0 {
-            return None;
-        }
-        slot.is_busy = false;
-        let effects = std::mem::take(&mut slot.pending_effects);
-        if slot.heartbeat.take().is_some() {
-            // The deadline timer was being used for heartbeats, so restore the normal deadline.
-            self.set_deadline_timer(index, self.now);
-        }
-        self.apply_effects(index, effects);
-        while let Some(input) = self.slots[index].inbox.pop_front() {
-            let turn = self.begin_turn(index, input);
-            if turn.is_some() {
-                return turn;
-            }
-        }
-        None
-    }
-
-    pub(super) fn reach_deadline(&mut self, index: ProcessIndex) -> Option<Turn> {
-        if self.slots[index].can_heartbeat() {
-            return Some(self.heartbeat_turn(index, None, Trail::NONE));
-        }
-        self.slots[index].is_deadline_queued = true;
-        self.deliver(index, PendingInput::Deadline)
-    }
-
-    /// Delivers an input to a process. A free process handles the input immediately, and any other process queues it in its inbox.
-    pub(super) fn deliver(&mut self, index: ProcessIndex, input: PendingInput) -> Option<Turn> {
-        let slot = &mut self.slots[index];
-        // Only commands can reach a process that is down, because its messages are dropped and its timers are cleared.
-        if !slot.is_up {
-            return None;
-        }
-        // A new input must not overtake inputs that are already queued.
-        if slot.is_free() && slot.inbox.is_empty() {
-            return self.begin_turn(index, input);
-        }
-        slot.inbox.push_back(input);
-        None
-    }
-
-    /// Queues an input that the process handles after all faults scheduled for this instant.
-    pub(super) fn deliver_after_faults(&mut self, index: ProcessIndex, input: PendingInput) {
-        let slot = &mut self.slots[index];
-        slot.inbox.push_back(input);
-        if slot.is_free() {
-            // Mark the process as busy so that no message arriving at this instant is handled first.
-            slot.is_busy = true;
-            self.queue.set(index, Timer::TurnEnd, self.now);
-        }
-    }
-
-    /// Creates the [`Turn`] that handles an input, unless the input became obsolete while it was queued.
-    fn begin_turn(&mut self, index: ProcessIndex, input: PendingInput) -> Option<Turn> {
-        let (input, trail) = match input {
-            PendingInput::Started(started) => (Input::Started, Trail { cause: started, ..Trail::NONE }),
-            PendingInput::Message(flight) if self.handshakes.is_some() && flight.body.is_request() => {
-                return self.begin_guarded_turn(index, flight);
-            }
-            PendingInput::Message(flight) => self.receive(flight)?,
-            PendingInput::Command(command) => (Input::Command(command), Trail::NONE),
-            PendingInput::ShutDown(request) => (Input::Command(Command::ShutDown), Trail { cause: request, ..Trail::NONE }),
-            PendingInput::RemoveMember(group, member, cause) => {
-                (Input::Command(Command::RemoveMember(group, member)), Trail { cause, ..Trail::NONE })
-            }
-            PendingInput::Deadline => {
-                let slot = &mut self.slots[index];
-                slot.is_deadline_queued = false;
-                // An earlier input may have postponed the deadline.
-                if slot.deadline.is_none_or(|deadline| deadline > slot.clock.mono(self.now)) {
-                    self.set_deadline_timer(index, self.now);
-                    return None;
-                }
-                (Input::Deadline, Trail::NONE)
-            }
-        };
-        Some(self.turn(index, input, trail))
-    }
-
-    /// Creates the [`Turn`] that handles a request in a cluster with security enabled, unless the connection fails authentication.
-    #[inline(never)]
-    fn begin_guarded_turn(&mut self, index: ProcessIndex, flight: Arc<Flight>) -> Option<Turn> {
-        let (connection, peer) = (flight.connection, self.shake_hands(&flight).ok()?);
-        // If a response fault rejects this request before the server sees it, the credentials are sent with the next request
-        // instead.
-        let (input, trail) = self.receive(flight)?;
-        peer.iter().for_each(|peer| self.note_login(connection, peer));
-        Some(self.turn(index, input, trail).with_peer(peer))
-    }
-
-    /// Creates a [`Turn`] that handles only heartbeats, for use while the broker is blocked on a stalled disk.
-    pub(super) fn heartbeat_turn(&mut self, index: ProcessIndex, message: Option<Message>, trail: Trail) -> Turn {
-        self.turn(index, Input::Heartbeat(message), trail)
-    }
-
-    #[inline(always)]
-    fn turn(&mut self, index: ProcessIndex, input: Input, trail: Trail) -> Turn {
-        let (slot, now) = (&self.slots[index], self.now);
-        let (mono, wall) = (slot.clock.mono(now), slot.clock.wall(now));
-        let moment = Moment { at: now, process: slot.id, incarnation: slot.incarnation, mono, wall, trail };
-        let last_effect = slot.pending_crash.map(|crash| crash.last_effect);
-        self.faults.add_impact(slot.clock_fault, |impact| impact.readings_skewed += 1);
-        let connecting = self.connecting_of(index);
-        Turn::new(index, moment, input, self.events.outbox(last_effect, connecting))
     }
 
     /// Sets the timer for the state machine's next deadline, but no earlier than `earliest`.
-    pub(super) fn set_deadline_timer(&mut self, index: ProcessIndex, earliest: Instant) {
-        let slot = &self.slots[index];
+    pub fn set_deadline_timer(&self, earliest: Instant, env: &mut SimEnv) {
         // If a deadline is already queued in the inbox, no timer is needed, because the deadline is rechecked when it is dequeued
         // (see `begin_turn`).
-        if slot.is_deadline_queued || !slot.is_up {
+        if self.is_deadline_queued || !self.is_up {
             return;
         }
-        match slot.deadline {
-            Some(deadline) => self.queue.set(index, Timer::Deadline, slot.clock.true_time(deadline).max(earliest)),
-            None => self.queue.clear(index, Timer::Deadline),
+        match self.deadline {
+            Some(deadline) => env.queue.set(self.index, Timer::Deadline, self.clock.true_time(deadline).max(earliest)),
+            None => env.queue.clear(self.index, Timer::Deadline),
         }
+    }
+
+    /// Uses the deadline timer for heartbeats while a broker is blocked on its disk. Kafka sends heartbeats from a separate thread,
+    /// so a slow disk does not stop the heartbeats.
+    pub fn set_heartbeat_timer(&mut self, heartbeat: Option<Instant>, env: &mut SimEnv) {
+        self.heartbeat = heartbeat;
+        if let Some(at) = heartbeat {
+            // Handling a heartbeat must take simulated time, like handling any other input. If it took no time, an overdue
+            // heartbeat could fire repeatedly without the clock ever advancing.
+            let at = self.clock.true_time(at).max(env.now.plus(TURN_TIME));
+            env.queue.set(self.index, Timer::Deadline, at);
+        }
+    }
+
+    pub fn jump_clock(&mut self, by_us: i64, fault: Option<FaultIndex>, trail: Trail, env: &mut SimEnv) {
+        self.clock.jump(by_us);
+        self.clock_fault = fault;
+        env.emit(self.id, trail, WorldFact::ClockJumped { by_us });
+    }
+
+    pub fn drift_clock(&mut self, drift_ppm: i32, fault: Option<FaultIndex>, trail: Trail, env: &mut SimEnv) {
+        self.clock.drift(env.now, drift_ppm);
+        self.clock_fault = fault;
+        let offset_us = self.clock.offset_us(env.now);
+        env.emit(self.id, trail, WorldFact::ClockSet { offset_us, drift_ppm });
+        // Deadlines use the process's local clock, so a change in drift moves them in global simulated time.
+        self.set_deadline_timer(env.now, env);
+    }
+
+    /// Requests a controlled shutdown on behalf of a fault.
+    pub fn request_shutdown(&mut self, fault: FaultIndex, trail: Trail, env: &mut SimEnv) {
+        if !self.is_up {
+            return;
+        }
+        let requested = env.emit(self.id, trail, WorldFact::ShutdownRequested {});
+        env.add_impact(Some(fault), |impact| impact.asked += 1);
+        self.shutdown_faults.push(fault);
+        self.deliver_after_faults(PendingInput::ShutDown(requested), env);
+    }
+
+    /// Returns the total disk latency for a process's last input, and whether a fault stalled any of the disk calls.
+    pub fn disk_latency(&mut self, initial_logs: &mut InitialLogs, env: &mut SimEnv) -> (Duration, bool) {
+        // Most turns do not use the disk, so avoid the atomic operation in `make_mut`.
+        if !self.disk.was_called() {
+            return (Duration::ZERO, false);
+        }
+        let calls = Arc::make_mut(&mut self.disk).take_calls();
+        if initial_logs.take_untimed() {
+            return (calls.stalled, calls.stalled > Duration::ZERO);
+        }
+        let law = env.setup.disk;
+        let mut latency = calls.stalled.0;
+        let kinds = [(calls.writes, law.write), (calls.reads, law.read), (calls.syncs, law.sync)];
+        for (kind, (count, odds)) in kinds.into_iter().enumerate().filter(|(_, (count, _))| *count > 0) {
+            // Choose one random latency for all disk calls of the same type, so that the number of calls does not affect later
+            // random choices.
+            let each = env.choices.choose(ChoiceKind::DiskLatency, Subject::of(self.id).about(kind as u64), odds);
+            latency += each * u64::from(count);
+        }
+        (Duration(latency), calls.stalled > Duration::ZERO)
     }
 }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::clock::Clock;
 use super::disk::SimDisk;
-use super::network::Flight;
+use super::transport::Flight;
 use crate::client::admin::{Admin, AdminSetup};
 use crate::client::consumer::{Consumer, ConsumerSetup};
 use crate::client::producer::{Producer, ProducerSetup};
@@ -113,6 +113,7 @@ pub(super) struct Instance {
 /// The state that the simulator keeps for one process.
 #[derive(Clone, Debug)]
 pub(super) struct Slot {
+    pub index: ProcessIndex,
     pub id: ProcessId,
     /// The state machine, if the process is running and the simulator owns it. With the `nodes` host, each state machine is owned
     /// by a madsim task instead.
@@ -198,8 +199,9 @@ pub(super) enum PendingInput {
 }
 
 impl Slot {
-    pub(super) fn new(id: ProcessId, clock: Clock) -> Self {
+    pub(super) fn new(index: ProcessIndex, id: ProcessId, clock: Clock) -> Self {
         Self {
+            index,
             id,
             process: None,
             disk: Arc::default(),
@@ -226,43 +228,14 @@ impl Slot {
         }
     }
 
-    /// Starts the next incarnation. The process counts as busy until it receives its first input.
-    pub(super) fn start(&mut self, process: Option<Arc<Process>>, now: Instant) {
-        self.process = process;
-        self.incarnation = self.incarnation.next();
-        self.clock.restart(now);
-        self.is_up = true;
-        self.is_busy = true;
-        self.is_unfenced = false;
-        self.is_in_quorum = false;
-        // If the disk is empty, the server formats it and derives the directory ID from its own incarnation number (see
-        // `raft/state`).
-        if self.disk.bytes() == 0 {
-            self.formatted_by = self.incarnation;
-        }
-    }
-
-    /// Ends the current incarnation and returns its unapplied effects and unhandled inputs.
-    pub(super) fn end(&mut self, crash: CrashKind) -> (Vec<Effect>, VecDeque<PendingInput>) {
-        // If a random fault has affected the disk, the data loss can be worse than this crash alone would cause.
-        let suspected = self.suspected_loss.take().unwrap_or(crash);
-        let faulted = self.disk_fault.map_or(crash, |fault| fault.worst_loss);
-        self.last_crash = worse(worse(crash, suspected), faulted);
-        self.process = None;
-        self.is_up = false;
-        self.is_busy = false;
-        // A pause does not survive termination, because the next incarnation is a new process that was never paused.
-        self.pauses = 0;
-        self.deadline = None;
-        self.heartbeat = None;
-        self.is_deadline_queued = false;
-        self.pending_crash = None;
-        (std::mem::take(&mut self.pending_effects), std::mem::take(&mut self.inbox))
-    }
-
     /// Returns whether the process can handle heartbeats while it is blocked on a stalled disk.
     pub(super) fn can_heartbeat(&self) -> bool {
         self.heartbeat.is_some() && self.pauses == 0 && self.pending_crash.is_none()
+    }
+
+    /// Returns whether the process's machine has lost power and therefore sends no packets at all.
+    pub(super) fn is_silent(&self) -> bool {
+        !self.is_up && self.last_crash != CrashKind::Process
     }
 
     /// Returns whether the process can handle an input now.

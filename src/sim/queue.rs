@@ -17,8 +17,8 @@ use std::sync::Arc;
 use tribunal_model::sorted::SortedSet;
 
 use super::faults::FaultTask;
-use super::network::Flight;
 use super::process::ProcessIndex;
+use super::transport::Flight;
 use crate::choice::{ChoiceKind, Choices, Odds, Subject};
 use crate::ids::ProcessId;
 use crate::time::Instant;
@@ -278,6 +278,7 @@ impl EventQueue {
     }
 
     /// Returns the time of the next entry.
+    #[inline]
     pub(super) fn next_time(&self) -> Option<Instant> {
         let fault_at = self.faults.peek().map_or(NEVER, |Reverse(entry)| entry.at);
         let message_at = self.messages.peek().map_or(NEVER, |Reverse(entry)| entry.at);
@@ -286,19 +287,13 @@ impl EventQueue {
 
     /// Removes and returns the next entry, unless that entry is due after `end`.
     pub(super) fn pop(&mut self, end: Instant, choices: &mut Choices) -> Option<(Instant, Due)> {
-        let timer_at = self.timers.first();
-        let fault_at = self.faults.peek().map_or(NEVER, |Reverse(entry)| entry.at);
-        let message_at = self.messages.peek().map_or(NEVER, |Reverse(entry)| entry.at);
-        let at = fault_at.min(timer_at).min(message_at);
-        if at > end || at == NEVER {
-            return None;
-        }
+        let at = self.next_time().filter(|at| *at <= end)?;
         // A fault always fires before any process runs at the same instant, so a scripted fault and an interactively injected fault
         // produce the same run.
-        if fault_at == at {
+        if self.faults.peek().is_some_and(|Reverse(entry)| entry.at == at) {
             return self.faults.pop().map(|Reverse(entry)| (at, Due::Fault(entry.what)));
         }
-        if timer_at == at {
+        if self.timers.first() == at {
             return Some((at, self.pop_timer(choices)));
         }
         Some((at, Due::Message(self.pop_message(at, choices)?)))

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::clock::Clock;
-use super::distances::DistanceTable;
+use super::distances::Latencies;
 use super::process::{Process, ProcessIndex, ProcessSetup, Slot, Slots};
 use super::script::{Script, ScriptPlan};
-use crate::choice::{Odds, Pin};
+use crate::choice::Pin;
 use crate::config::{BrokerConfig, ProducerConfig, TopicConfig, TransactionRules};
 use crate::context::Command;
 use crate::controller::records::MetadataRecord;
@@ -38,8 +38,7 @@ pub(super) struct Setup {
     pub is_voter_uuid_on: bool,
     pub topic_defaults: TopicConfig,
     pub end: Instant,
-    latency: LatencyTable,
-    distances: Option<DistanceTable>,
+    pub latencies: Latencies,
     pub disk: DiskSpec,
     pub chaos: Option<Chaos>,
     pub spares_single_copies: bool,
@@ -48,38 +47,6 @@ pub(super) struct Setup {
     first_records: Arc<Vec<MetadataRecord>>,
     /// The admin client's connection setup timeouts, which are the profile's defaults.
     admin_setup_timeouts: (Duration, Duration),
-}
-
-/// The message latency for each pair of sender and receiver racks.
-#[derive(Debug)]
-struct LatencyTable {
-    default: Odds,
-    /// The index of each process's rack.
-    racks: Vec<Option<usize>>,
-    rack_count: usize,
-    /// The latency for every pair of racks, in row-major order.
-    between: Vec<Odds>,
-}
-
-impl LatencyTable {
-    fn new(scenario: &Scenario, processes: &[ProcessSpec]) -> Self {
-        let names = scenario.cluster.all_racks();
-        let number = |name: &str| names.iter().position(|other| other == name);
-        let racks = processes.iter().map(|process| process.rack.as_deref().and_then(number)).collect();
-        let law = |one: &String, other: &String| {
-            let is_pair = |(a, b, _): &&(String, String, Odds)| (a == one && b == other) || (a == other && b == one);
-            // The latency configured for a pair of racks applies in both directions.
-            scenario.network.between.iter().find(is_pair).map_or(scenario.network.latency, |(_, _, law)| *law)
-        };
-        let between = names.iter().flat_map(|one| names.iter().map(move |other| law(one, other))).collect();
-        Self { default: scenario.network.latency, racks, rack_count: names.len(), between }
-    }
-
-    fn between(&self, from: ProcessIndex, to: ProcessIndex) -> Odds {
-        let rack = |index: ProcessIndex| self.racks.get(index.as_usize()).copied().flatten();
-        let law = rack(from).zip(rack(to)).and_then(|(from, to)| self.between.get(from * self.rack_count + to));
-        law.copied().unwrap_or(self.default)
-    }
 }
 
 #[derive(Debug)]
@@ -98,9 +65,9 @@ impl Setup {
         let brokers = usize::from(scenario.cluster.brokers);
         let lone_controllers = processes.len() - brokers;
         processes.extend(clients(scenario));
+        let racks: Vec<_> = processes.iter().map(|process| (process.id, process.rack.as_deref())).collect();
         Self {
-            latency: LatencyTable::new(scenario, &processes),
-            distances: DistanceTable::new(&scenario.geography, processes.iter().map(|process| process.id)),
+            latencies: Latencies::new(scenario, &racks),
             processes,
             brokers,
             lone_controllers,
@@ -114,7 +81,7 @@ impl Setup {
             chaos: scenario.chaos.clone().filter(|chaos| !chaos.kinds.is_empty()),
             spares_single_copies: scenario.spares_single_copies,
             functions: scenario.functions,
-            first_records: Arc::new(super::handshakes::first_records(&scenario.security)),
+            first_records: Arc::new(super::transport::first_records(&scenario.security)),
             admin_setup_timeouts: {
                 let config = ProducerConfig::of(scenario.profile);
                 (config.connection_setup_timeout, config.connection_setup_timeout_max)
@@ -144,12 +111,6 @@ impl Setup {
 
     pub(super) fn ids(&self) -> Arc<[ProcessId]> {
         self.processes.iter().map(|process| process.id).collect()
-    }
-
-    #[inline]
-    pub(super) fn latency(&self, from: ProcessIndex, to: ProcessIndex) -> Odds {
-        let near = self.latency.between(from, to);
-        self.distances.as_ref().map_or(near, |distances| distances.latency(near, from, to))
     }
 
     /// Returns a client's `socket.connection.setup.timeout.ms` and `socket.connection.setup.timeout.max.ms`.
@@ -234,7 +195,7 @@ impl Setup {
 
     pub(super) fn slots(&self) -> Slots {
         let clock = |process: &ProcessSpec| Clock::new(process.clock.offset_us, process.clock.drift_ppm);
-        Slots(self.processes.iter().map(|process| Slot::new(process.id, clock(process))).collect())
+        Slots(self.indexes().zip(&self.processes).map(|(index, process)| Slot::new(index, process.id, clock(process))).collect())
     }
 
     pub(super) fn scripts(&self) -> Vec<Script> {

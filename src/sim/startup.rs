@@ -15,9 +15,9 @@
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
+use super::env::SimEnv;
 use super::process::ProcessIndex;
 use super::script::Script;
-use super::world::World;
 use crate::event::{PartitionFacts, TopicFacts};
 use crate::ids::{BrokerId, BrokerSet, PartitionEpoch, ProcessId, TopicId, TopicPartition};
 use crate::scenario::Scenario;
@@ -123,45 +123,32 @@ impl Startup {
     pub(super) fn abandon_topics(&mut self) {
         self.missing_topics.clear();
     }
+
+    pub(super) fn use_format_1(&mut self, scenario: &Scenario) {
+        self.abandon_topics();
+        self.initial_logs = InitialLogs::default();
+        self.waits_despite_faults = true;
+        if !has_regional_topics(scenario) {
+            self.brokers = BrokerSet::EMPTY;
+        }
+    }
+
+    /// Returns whether the next scheduled action of a process must wait for the brokers or for the topics. `is_blocked` returns
+    /// whether a fault prevents a broker from being unfenced.
+    pub(super) fn delays(&self, index: ProcessIndex, script: &Script, is_blocked: impl Fn(BrokerId) -> bool, env: &SimEnv) -> bool {
+        if script.is_before_start() {
+            return !self.missing_topics.is_empty() && env.now < self.topics_deadline && env.setup.uses_topics(index);
+        }
+        env.now < self.brokers_deadline
+            && script.is_before_first_command()
+            && index == env.setup.admin()
+            && self
+                .brokers
+                .iter()
+                .any(|broker| !env.roles.is_unfenced(broker) && (self.waits_despite_faults || !is_blocked(broker)))
+    }
 }
 
 fn has_regional_topics(scenario: &Scenario) -> bool {
     !scenario.geography.regions.is_empty() && !scenario.topics.is_empty()
-}
-
-impl World {
-    /// Selects the startup order that session files of format 1 were recorded with. In those sessions, only a cluster with regions
-    /// waits for its brokers, and no client waits for the topics.
-    pub(crate) fn start_as_in_format_1(&mut self, scenario: &Scenario) {
-        self.startup.abandon_topics();
-        self.startup.initial_logs = InitialLogs::default();
-        self.startup.waits_despite_faults = true;
-        if !has_regional_topics(scenario) {
-            self.startup.brokers = BrokerSet::EMPTY;
-        }
-    }
-
-    /// Returns whether the next scheduled action of a process must wait for the brokers or for the topics.
-    pub(super) fn waits_for_startup(&self, index: ProcessIndex) -> bool {
-        let Startup { brokers, brokers_deadline, missing_topics, topics_deadline, .. } = &self.startup;
-        let script = self.scripts.get(index.as_usize());
-        if script.is_some_and(Script::is_before_start) {
-            return !missing_topics.is_empty() && self.now < *topics_deadline && self.setup.uses_topics(index);
-        }
-        self.now < *brokers_deadline
-            && script.is_some_and(Script::is_before_first_command)
-            && index == self.setup.admin()
-            && brokers.iter().any(|broker| self.is_coming_up(broker))
-    }
-
-    /// Returns whether a broker is still fenced although no fault prevents it from being unfenced.
-    fn is_coming_up(&self, broker: BrokerId) -> bool {
-        let index = self.index_of(ProcessId::Broker(broker));
-        let slot = &self.slots[index];
-        // A broker in incarnation 0 is about to start at this instant.
-        let is_stopped = (!slot.is_up && slot.incarnation.0 > 0) || slot.pauses > 0;
-        let controller = self.roles.controller().map(|controller| self.index_of(controller));
-        let is_isolated = controller.is_some_and(|controller| self.network.faults.separates(index, controller));
-        !self.roles.is_unfenced(broker) && (self.startup.waits_despite_faults || !(is_stopped || is_isolated))
-    }
 }

@@ -11,34 +11,39 @@
 //! Invariant: a clone of the simulation made between two turns continues exactly as the original does. The outcome depends only on
 //! the scenario, the seed and the pinned choices.
 
+mod faults;
+mod follow;
+mod growth;
+mod outside;
+mod report;
+mod service;
+mod turns;
+
 use std::panic::Location;
 use std::sync::Arc;
 
 use super::assertion::guarded;
-use super::chaos::RandomFaults;
+use super::chaos::{RandomFaults, schedule_random_fault};
 use super::disk::SimDisk;
-use super::event_log::EventLog;
+use super::env::SimEnv;
 use super::faults::Faults;
-use super::handshakes::Handshakes;
-use super::network::Network;
+use super::inputs::InputLog;
+use super::lifecycle::TURN_TIME;
 use super::outside::Outside;
 use super::process::{PendingInput, Process, ProcessIndex, Slots};
-use super::queue::{Due, EventQueue, Timer};
-use super::roles::Roles;
+use super::queue::{Due, Timer};
 use super::script::{Script, ScriptStep};
 use super::setup::Setup;
 use super::startup::{POLL_INTERVAL, Startup};
-use crate::choice::{ChoiceKind, Choices, Pin, Subject};
+use super::transport::Transport;
+use crate::choice::{Choices, Pin};
 use crate::context::{Context, Effect, Input, Machine, Message, Moment, Outbox};
-use crate::event::{Event, Fact, FaultIndex, WorldFact};
-use crate::ids::{ProcessId, Step};
+use crate::event::{Event, FaultIndex, WorldFact};
+use crate::ids::{BrokerId, ProcessId};
 use crate::protocol::Response;
 use crate::scenario::{FaultSpec, Scenario, When};
-use crate::security::Peer;
 use crate::time::{Duration, Instant, Trail};
 
-/// The simulated time that a process takes to handle one input, excluding disk latency.
-const TURN_TIME: Duration = Duration(5);
 /// If disk latency blocks a process for at least this long, the process keeps sending heartbeats while it is blocked. A shorter
 /// disk wait simply delays the heartbeats.
 const LONG_TURN: Duration = Duration::from_secs(1);
@@ -50,30 +55,24 @@ pub type LocatedEvent = (Event, &'static Location<'static>);
 #[deprecated(note = "renamed to `LocatedEvent`")]
 pub type Told = LocatedEvent;
 
-/// The complete state of a simulation between two state machine steps. Each component owns its state and makes its own decisions,
-/// and `World` applies the results.
+/// The complete state of a simulation between two state machine steps. Each part owns its state and makes its own decisions, and
+/// `World` passes the results from one part to another.
 #[derive(Clone, Debug)]
 pub struct World {
-    pub(super) setup: Arc<Setup>,
-    pub(super) keeps_processes: bool,
-    pub(super) now: Instant,
-    pub(super) queue: EventQueue,
-    pub(super) network: Network,
-    pub(super) choices: Choices,
-    pub(super) faults: Faults,
-    pub(super) chaos: RandomFaults,
-    pub(super) roles: Arc<Roles>,
-    pub(super) slots: Slots,
-    pub(super) scripts: Vec<Script>,
-    pub(super) startup: Startup,
-    pub(super) events: EventLog,
-    pub(super) outside: Outside,
-    /// The authentication state, which is boxed because most runs do not enable security.
-    pub(super) handshakes: Option<Box<Handshakes>>,
+    env: SimEnv,
+    slots: Slots,
+    transport: Transport,
+    outside: Outside,
+    inputs: InputLog,
+    faults: Faults,
+    chaos: RandomFaults,
+    scripts: Vec<Script>,
+    startup: Startup,
+    keeps_processes: bool,
     process_changes: Vec<ProcessChange>,
-    pub(super) turns: u64,
-    pub(super) is_over: bool,
-    pub(super) failed_assertion: Option<Arc<String>>,
+    turns: u64,
+    is_over: bool,
+    failed_assertion: Option<Arc<String>>,
 }
 
 /// A process start or termination. A host that owns the state machines must apply these changes in order.
@@ -99,17 +98,6 @@ pub struct Turn {
 }
 
 impl Turn {
-    pub(super) fn new(index: ProcessIndex, moment: Moment, input: Input, out: Outbox) -> Self {
-        let is_for_heartbeat = matches!(input, Input::Heartbeat(_));
-        Self { index, moment, input: Some(input), out, deadline: None, heartbeat: None, is_for_heartbeat, failed_assertion: None }
-    }
-
-    /// Attaches the identity of the client that sent the request being handled.
-    pub(super) fn with_peer(mut self, peer: Option<Arc<Peer>>) -> Self {
-        self.out.peer = peer;
-        self
-    }
-
     /// Returns the index of the process that handles the input.
     #[must_use]
     pub fn process_index(&self) -> ProcessIndex {
@@ -148,63 +136,56 @@ impl World {
         let setup = Arc::new(Setup::new(scenario));
         // Put the caller's pinned choices after the scenario's, because the last value wins if a choice is pinned twice.
         let pins = scenario.pins.iter().chain(pins).copied().collect::<Vec<_>>();
-        let ids = setup.ids();
+        let mut env = SimEnv::new(Arc::clone(&setup), Choices::new(seed, scenario.luck, &pins));
         let mut world = Self {
-            keeps_processes,
-            now: Instant::ZERO,
-            network: Network::new(ids.len()),
-            queue: EventQueue::new(ids),
-            choices: Choices::new(seed, scenario.luck, &pins),
+            transport: Transport::new(scenario, seed, &mut env),
+            env,
+            slots: setup.slots(),
+            outside: Outside::default(),
+            inputs: InputLog::default(),
             faults: Faults::default(),
             chaos: RandomFaults::default(),
-            roles: Arc::new(Roles::new(setup.first_voters())),
-            slots: setup.slots(),
             scripts: setup.scripts(),
             startup: Startup::new(scenario),
-            events: EventLog::new(),
-            outside: Outside::default(),
-            handshakes: Handshakes::of(scenario, seed),
+            keeps_processes,
             process_changes: Vec::new(),
             turns: 0,
             is_over: false,
             failed_assertion: None,
-            setup,
         };
-        let run = Arc::new(world.setup.run_facts(scenario, seed, &pins));
-        world.emit(ProcessId::World, Trail::NONE, WorldFact::RunStarted { run });
+        let run = Arc::new(setup.run_facts(scenario, seed, &pins));
+        world.env.emit(ProcessId::World, Trail::NONE, WorldFact::RunStarted { run });
         for clock in &scenario.clocks {
             let fact = WorldFact::ClockSet { offset_us: clock.offset_us, drift_ppm: clock.drift_ppm };
-            world.emit(clock.process, Trail::NONE, fact);
+            world.env.emit(clock.process, Trail::NONE, fact);
         }
-        for index in world.setup.indexes() {
+        for index in setup.indexes() {
             world.set_script_timer(index);
         }
-        world.schedule_expiries();
-        world.schedule_tokens();
         for fault in &scenario.faults {
-            world.add_fault(fault.clone());
+            world.faults.add(fault.clone(), &mut world.env);
         }
-        if let Some(chaos) = world.setup.chaos.clone() {
-            world.schedule_random_fault(&chaos, chaos.from);
+        if let Some(chaos) = &setup.chaos {
+            schedule_random_fault(chaos, chaos.from, &mut world.env);
         }
         world
     }
 
     /// Switches to a different seed for all future random choices. Scripted faults and pinned choices are unaffected.
     pub fn change_luck(&mut self, seed: u64) {
-        self.choices.change_luck(seed);
+        self.env.choices.change_luck(seed);
     }
 
     /// Starts recording the outcomes of random choices.
     pub fn note_choices(&mut self) {
-        self.choices.note_all();
+        self.env.choices.note_all();
     }
 
     /// Returns the recorded choices that differ from their default values. Pinning these choices reproduces the run with randomness
     /// turned off.
     #[must_use]
     pub fn noted_choices(&self) -> Vec<Pin> {
-        self.choices.noted().to_vec()
+        self.env.choices.noted().to_vec()
     }
 
     /// Returns the random faults that were injected, in order.
@@ -216,7 +197,7 @@ impl World {
     /// Advances the simulation until a process has an input to handle, and returns the corresponding [`Turn`]. Returns `None` when
     /// the run is over, in which case the last event is `RunEnded`.
     pub fn begin(&mut self) -> Option<Turn> {
-        let turn = self.begin_by(self.setup.end);
+        let turn = self.begin_by(self.env.setup.end);
         if turn.is_none() && !self.is_over {
             self.finish();
         }
@@ -226,16 +207,16 @@ impl World {
     /// Advances the simulation to the next [`Turn`] that begins at or before `end`. If no such turn exists, advances the time to
     /// `end` and returns `None`.
     pub fn begin_by(&mut self, end: Instant) -> Option<Turn> {
-        self.outside.inputs.note_advance(end, &self.queue);
-        let end = end.min(self.setup.end);
+        self.inputs.note_advance(end, &self.env.queue);
+        let end = end.min(self.env.setup.end);
         while !self.is_over {
-            let Some((at, due)) = self.queue.pop(end, &mut self.choices) else {
+            let Some((at, due)) = self.env.queue.pop(end, &mut self.env.choices) else {
                 // `end` may be in the past, and simulated time never goes backward.
-                self.now = self.now.max(end);
+                self.env.now = self.env.now.max(end);
                 return None;
             };
-            assert!(at >= self.now, "simulated time must not go backward");
-            self.now = at;
+            assert!(at >= self.env.now, "simulated time must not go backward");
+            self.env.now = at;
             let turn = match due {
                 Due::Fault(task) => {
                     self.run_fault_task(task);
@@ -266,7 +247,7 @@ impl World {
     pub fn step_with(&mut self, process: &mut Process, turn: &mut Turn) {
         let Some(input) = turn.input.take() else { return };
         let disk = Arc::make_mut(&mut self.slots[turn.index].disk);
-        let mut context = Context::new(turn.moment, disk, &mut self.choices, &mut turn.out);
+        let mut context = Context::new(turn.moment, disk, &mut self.env.choices, &mut turn.out);
         let outcome = guarded(|| {
             process.step(input, &mut context);
             // Read the deadlines inside the closure that catches panics, because a failed assertion leaves the state machine in an
@@ -288,22 +269,25 @@ impl World {
         let (out, failed_assertion) = (std::mem::take(&mut turn.out), turn.failed_assertion.take());
         self.turns += 1;
         out.events.iter().for_each(|(event, _)| self.follow(index, event));
-        self.events.append(out.events, out.next_step);
+        self.env.events.append(out.events, out.next_step);
         // If the process crashes while handling an input, all later effects are discarded, but the state machine still finishes its
         // step. Ignore any failed assertion in that case, because the assertion describes a state that never existed.
         if let Some(message) = failed_assertion.filter(|_| !out.is_dead) {
-            return self.fail(index, moment, message);
+            let message = Arc::new(message);
+            self.env.emit(moment.process, moment.trail, WorldFact::AssertionFailed { message: Arc::clone(&message) });
+            self.failed_assertion = Some(message);
+            return self.finish();
         }
-        self.report_disk_faults(index, moment.trail);
+        self.slots[index].report_disk_faults(moment.trail, &mut self.env);
         if is_for_heartbeat {
             // The process is still blocked on its disk, so it stays busy. Apply only the effects of the heartbeat.
             self.apply_effects(index, out.effects);
             self.slots[index].deadline = deadline;
-            self.set_heartbeat_timer(index, heartbeat);
+            self.slots[index].set_heartbeat_timer(heartbeat, &mut self.env);
             return;
         }
         // Collect the disk calls even if the process is about to terminate, so that they do not slow down the next incarnation.
-        let (latency, is_stalled) = self.disk_latency(index);
+        let (latency, is_stalled) = self.slots[index].disk_latency(&mut self.startup.initial_logs, &mut self.env);
         let error = out.effects.iter().find_map(|effect| if let Effect::Halt { why } = effect { Some(why.clone()) } else { None });
         // If a crash is pending, crash the process now, even if it has performed fewer effects (such as message sends) than were
         // planned before the crash.
@@ -317,40 +301,27 @@ impl World {
             }
             return;
         }
-        let end = self.now.plus(TURN_TIME).plus(latency);
+        let end = self.env.now.plus(TURN_TIME).plus(latency);
         let slot = &mut self.slots[index];
         slot.is_busy = true;
         slot.deadline = deadline;
         slot.pending_effects = out.effects;
-        self.queue.set(index, Timer::TurnEnd, end);
+        self.env.queue.set(index, Timer::TurnEnd, end);
         // A busy process handles no inputs, so an expired deadline does not fire until the process is free.
-        self.set_deadline_timer(index, end);
+        slot.set_deadline_timer(end, &mut self.env);
         if is_stalled || latency >= LONG_TURN {
-            self.set_heartbeat_timer(index, heartbeat);
-        }
-    }
-
-    /// Uses the deadline timer for heartbeats while a broker is blocked on its disk. Kafka sends heartbeats from a separate thread,
-    /// so a slow disk does not stop the heartbeats.
-    fn set_heartbeat_timer(&mut self, index: ProcessIndex, heartbeat: Option<Instant>) {
-        let slot = &mut self.slots[index];
-        slot.heartbeat = heartbeat;
-        if let Some(at) = heartbeat {
-            // Handling a heartbeat must take simulated time, like handling any other input. If it took no time, an overdue
-            // heartbeat could fire repeatedly without the clock ever advancing.
-            let at = slot.clock.true_time(at).max(self.now.plus(TURN_TIME));
-            self.queue.set(index, Timer::Deadline, at);
+            slot.set_heartbeat_timer(heartbeat, &mut self.env);
         }
     }
 
     /// Passes the events emitted since the previous call to `observe`, in order.
     pub fn drain(&mut self, observe: &mut dyn FnMut(&Event, &'static Location<'static>)) {
-        self.events.drain(observe);
+        self.env.events.drain(observe);
     }
 
     /// Moves the events emitted since the previous call to the end of `into`.
     pub fn take_events(&mut self, into: &mut Vec<LocatedEvent>) {
-        self.events.take(into);
+        self.env.events.take(into);
     }
 
     /// Returns which processes have started or terminated since the previous call, in order. The changes are recorded only if the
@@ -362,7 +333,7 @@ impl World {
     /// Builds a new state machine for a process. The process's disk remains part of the simulation.
     #[must_use]
     pub fn build(&self, index: ProcessIndex) -> Process {
-        self.setup.build(index)
+        self.env.setup.build(index)
     }
 
     /// Adds a fault to a run in progress, and returns the fault's index and start time. If the requested time has passed, the fault
@@ -371,92 +342,40 @@ impl World {
         // The fault cannot fire at `now`. Some processes may already have run at this instant, whereas a scripted fault would have
         // fired before them.
         if let When::At(at) = &mut fault.when {
-            *at = (*at).max(self.now.plus(Duration(1)));
+            *at = (*at).max(self.env.now.plus(Duration(1)));
         }
         let at = if let When::At(at) = fault.when { Some(at) } else { None };
-        (self.add_fault(fault), at)
-    }
-
-    #[track_caller]
-    pub(super) fn emit(&mut self, process: ProcessId, trail: Trail, fact: impl Into<Fact>) -> Step {
-        self.events.emit(self.now, process, trail, fact.into())
+        (self.faults.add(fault, &mut self.env), at)
     }
 
     /// Applies effects, such as sending messages and closing connections, on behalf of a process without running its state machine.
     pub fn act(&mut self, process: ProcessId, effects: Vec<Effect>) {
-        let index = self.index_of(process);
+        let index = self.env.index_of(process);
         self.apply_effects(index, effects);
-        self.take_waiting_input(index);
-    }
-
-    /// Wakes an idle process that has queued inputs. An idle process can have queued inputs if a response was sent outside a state
-    /// machine step, because sending a response unblocks the next request on the connection.
-    pub(super) fn take_waiting_input(&mut self, index: ProcessIndex) {
-        let slot = &mut self.slots[index];
-        if slot.is_free() && !slot.inbox.is_empty() {
-            slot.is_busy = true;
-            self.queue.set(index, Timer::TurnEnd, self.now);
-        }
+        self.slots[index].wake(&mut self.env);
     }
 
     /// Returns a mutable reference to a process's disk, including its unflushed data.
     pub fn disk_mut(&mut self, process: ProcessId) -> &mut SimDisk {
-        let index = self.index_of(process);
+        let index = self.env.index_of(process);
         Arc::make_mut(&mut self.slots[index].disk)
     }
 
-    pub(super) fn id(&self, index: ProcessIndex) -> ProcessId {
-        self.slots[index].id
-    }
-
-    pub(super) fn index_of(&self, process: ProcessId) -> ProcessIndex {
-        self.setup.index_of(process)
-    }
-
-    pub(super) fn note_process_change(&mut self, change: ProcessChange) {
-        if !self.keeps_processes {
-            self.process_changes.push(change);
-        }
-    }
-
-    /// Returns the total disk latency for a process's last input, and whether a fault stalled any of the disk calls.
-    fn disk_latency(&mut self, index: ProcessIndex) -> (Duration, bool) {
-        let slot = &mut self.slots[index];
-        // Most turns do not use the disk, so avoid the atomic operation in `make_mut`.
-        if !slot.disk.was_called() {
-            return (Duration::ZERO, false);
-        }
-        let calls = Arc::make_mut(&mut slot.disk).take_calls();
-        if self.startup.initial_logs.take_untimed() {
-            return (calls.stalled, calls.stalled > Duration::ZERO);
-        }
-        let law = self.setup.disk;
-        let mut latency = calls.stalled.0;
-        let kinds = [(calls.writes, law.write), (calls.reads, law.read), (calls.syncs, law.sync)];
-        for (kind, (count, odds)) in kinds.into_iter().enumerate().filter(|(_, (count, _))| *count > 0) {
-            // Choose one random latency for all disk calls of the same type, so that the number of calls does not affect later
-            // random choices.
-            let each = self.choices.choose(ChoiceKind::DiskLatency, Subject::of(slot.id).about(kind as u64), odds);
-            latency += each * u64::from(count);
-        }
-        (Duration(latency), calls.stalled > Duration::ZERO)
-    }
-
-    pub(super) fn set_script_timer(&mut self, index: ProcessIndex) {
+    fn set_script_timer(&mut self, index: ProcessIndex) {
         match self.scripts.get(index.as_usize()).and_then(Script::next_time) {
             // A command that is scheduled before the process first starts runs immediately after the start.
-            Some(at) => self.queue.set(index, Timer::Script, at.max(self.now)),
-            None => self.queue.clear(index, Timer::Script),
+            Some(at) => self.env.queue.set(index, Timer::Script, at.max(self.env.now)),
+            None => self.env.queue.clear(index, Timer::Script),
         }
     }
 
     fn run_script(&mut self, index: ProcessIndex) -> Option<Turn> {
-        if self.waits_for_startup(index) {
-            self.queue.set(index, Timer::Script, self.now.plus(POLL_INTERVAL));
+        if self.startup.delays(index, self.scripts.get(index.as_usize())?, |broker| self.is_blocked(broker), &self.env) {
+            self.env.queue.set(index, Timer::Script, self.env.now.plus(POLL_INTERVAL));
             return None;
         }
-        let process = self.id(index);
-        let step = self.scripts.get_mut(index.as_usize())?.next(self.now, process, &mut self.choices);
+        let process = self.env.id(index);
+        let step = self.scripts.get_mut(index.as_usize())?.next(self.env.now, process, &mut self.env.choices);
         self.set_script_timer(index);
         match step? {
             ScriptStep::Start => {
@@ -470,15 +389,17 @@ impl World {
         }
     }
 
-    fn fail(&mut self, index: ProcessIndex, moment: Moment, message: String) {
-        let message = Arc::new(message);
-        self.emit(self.id(index), moment.trail, WorldFact::AssertionFailed { message: Arc::clone(&message) });
-        self.failed_assertion = Some(message);
-        self.finish();
+    /// Returns whether a fault prevents a broker from being unfenced.
+    fn is_blocked(&self, broker: BrokerId) -> bool {
+        let slot = &self.slots[self.env.index_of(ProcessId::Broker(broker))];
+        // A broker in incarnation 0 is about to start at this instant.
+        let is_stopped = (!slot.is_up && slot.incarnation.0 > 0) || slot.pauses > 0;
+        let is_cut_off = |controller| self.transport.links().separates(slot.index, self.env.index_of(controller));
+        is_stopped || self.env.roles.controller().is_some_and(is_cut_off)
     }
 
     fn finish(&mut self) {
         self.is_over = true;
-        self.emit(ProcessId::World, Trail::NONE, WorldFact::RunEnded { turns: self.turns });
+        self.env.emit(ProcessId::World, Trail::NONE, WorldFact::RunEnded { turns: self.turns });
     }
 }

@@ -39,7 +39,7 @@
 
 use super::RandomFaults;
 use crate::config::TopicConfig;
-use crate::event::{CrashKind, DiskFault, PartitionFacts};
+use crate::event::{CrashKind, PartitionFacts};
 use crate::ids::{BrokerId, BrokerSet, DirectoryId, ProcessId, TopicPartition, VoterKey};
 use crate::scenario::ChaosKind;
 use crate::sim::process::{ProcessIndex, RandomDiskFault, Slot, Slots};
@@ -68,7 +68,7 @@ pub(in crate::sim) struct Bounds<'w> {
 
 impl Bounds<'_> {
     /// Returns whether a random fault of this kind can be injected into the process now.
-    pub(super) fn may_strike(&self, kind: ChaosKind, index: ProcessIndex) -> bool {
+    pub fn may_strike(&self, kind: ChaosKind, index: ProcessIndex) -> bool {
         let slot = &self.slots[index];
         let is_well = slot.is_up && slot.pauses == 0 && slot.pending_crash.is_none() && slot.shutdown_faults.is_empty();
         let is_sound = is_well && slot.disk_fault.is_none() && slot.suspected_loss.is_none();
@@ -247,21 +247,6 @@ impl Bounds<'_> {
             must_wait |= facts.isr.contains(broker);
         }
         if must_wait { Restart::Later } else { Restart::Now }
-    }
-
-    /// Returns the worst-case data loss that a random disk fault can cause on a server. The data is lost when the server next
-    /// crashes.
-    pub(in crate::sim) fn worst_loss(&self, index: ProcessIndex, fault: DiskFault) -> CrashKind {
-        let is_voter = self.roles.voters().iter().any(|key| key.voter == self.id(index));
-        match fault {
-            DiskFault::WriteFailed | DiskFault::ReadFailed | DiskFault::Full | DiskFault::Stalled => CrashKind::Process,
-            DiskFault::SyncFailed => CrashKind::Power,
-            // The voter may have lost synced log entries. Replace the voter's disk, because the quorum relies on those entries as
-            // long as the directory ID stays the same.
-            DiskFault::SyncLied | DiskFault::ShortRead if is_voter => CrashKind::DiskReplaced,
-            DiskFault::SyncLied | DiskFault::ShortRead => CrashKind::Power,
-            DiskFault::BitRot | DiskFault::MisdirectedWrite => CrashKind::DiskReplaced,
-        }
     }
 
     /// Returns a controller's voter key, which includes the directory ID of its current disk.

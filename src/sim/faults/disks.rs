@@ -7,91 +7,96 @@ use std::sync::Arc;
 
 use crate::choice::{ChoiceKind, Odds, Subject};
 use crate::context::DiskView;
-use crate::event::{DiskFault, FaultIndex, WorldFact};
+use crate::event::{CrashKind, DiskFault, FaultIndex, WorldFact};
 use crate::files::{FileName, FilePath, Folder};
-use crate::ids::TopicPartition;
-use crate::scenario::{FileKind, FileSpec};
+use crate::ids::{ProcessId, TopicPartition};
+use crate::scenario::{FaultAction, FileKind, FileSpec};
 use crate::sim::disk::{DiskRule, RuleScope};
+use crate::sim::env::SimEnv;
 use crate::sim::faults::is_random;
-use crate::sim::process::{ProcessIndex, RandomDiskFault};
+use crate::sim::process::{RandomDiskFault, Slot, worse};
 use crate::sim::roles::Roles;
-use crate::sim::world::World;
-use crate::time::{Duration, Trail};
+use crate::time::Trail;
 
-/// The parameters of a disk fault.
-#[derive(Clone, Copy, Debug)]
-pub(in crate::sim) struct DiskFaultSpec<'a> {
-    pub kind: DiskFault,
-    /// The files to affect, or `None` for all files.
-    pub file: Option<&'a FileSpec>,
-    /// The number of calls to affect, or `None` to affect every call until the fault ends.
-    pub times: Option<u32>,
-    /// The extra latency of a stalled call.
-    pub stall: Duration,
-}
-
-impl World {
+impl Slot {
     /// Adds a fault rule to a disk. Does nothing if the rule targets a partition that does not exist yet.
-    pub(in crate::sim) fn begin_disk_fault(&mut self, id: FaultIndex, index: ProcessIndex, spec: DiskFaultSpec<'_>) {
-        let only = match spec.file.map(|file| rule_scope(&self.roles, file)) {
+    pub fn begin_disk_fault(&mut self, id: FaultIndex, action: &FaultAction, env: &mut SimEnv) {
+        let FaultAction::Disk { fault: kind, ref file, times, stall, .. } = *action else { return };
+        let only = match file.as_ref().map(|file| rule_scope(&env.roles, file)) {
             None => None,
             Some(Some(only)) => Some(only),
             Some(None) => return,
         };
-        let subject = Subject::of(self.id(index)).about(spec.kind as u64);
+        let subject = Subject::of(self.id).about(kind as u64);
         let odds = Odds::Range { low: 0, high: u64::MAX, quiet: 0 };
-        let luck = self.choices.choose(ChoiceKind::DiskFault, subject, odds);
+        let luck = env.choices.choose(ChoiceKind::DiskFault, subject, odds);
         // Record the fault's worst-case data loss as soon as the fault starts. The limits on random faults must take the possible
         // loss into account even before the fault has affected any disk call.
         if is_random(id) {
-            let worst_loss = self.bounds().worst_loss(index, spec.kind);
-            self.slots[index].disk_fault = Some(RandomDiskFault { fault: id, worst_loss });
+            self.disk_fault = Some(RandomDiskFault { fault: id, worst_loss: worst_loss(self.id, kind, &env.roles) });
         }
-        let rule = DiskRule { kind: spec.kind, only, left: spec.times, id, luck, stall: spec.stall };
-        Arc::make_mut(&mut self.slots[index].disk).add_rule(rule);
+        let rule = DiskRule { kind, only, left: times, id, luck, stall };
+        Arc::make_mut(&mut self.disk).add_rule(rule);
     }
 
-    pub(in crate::sim) fn end_disk_fault(&mut self, id: FaultIndex, index: ProcessIndex) {
-        let slot = &mut self.slots[index];
-        slot.disk_fault = slot.disk_fault.filter(|disk_fault| disk_fault.fault != id);
-        Arc::make_mut(&mut slot.disk).remove_rule(id);
+    pub fn end_disk_fault(&mut self, id: FaultIndex) {
+        self.disk_fault = self.disk_fault.filter(|disk_fault| disk_fault.fault != id);
+        Arc::make_mut(&mut self.disk).remove_rule(id);
     }
 
     /// Emits an event for each unreported disk call that a fault has affected.
-    pub(in crate::sim) fn report_disk_faults(&mut self, index: ProcessIndex, trail: Trail) {
-        if !self.slots[index].disk.has_faulted() {
+    pub fn report_disk_faults(&mut self, trail: Trail, env: &mut SimEnv) {
+        if !self.disk.has_faulted() {
             return;
         }
-        for struck in Arc::make_mut(&mut self.slots[index].disk).take_faulted() {
-            let process = self.id(index);
-            self.emit(process, trail, WorldFact::DiskFaulted { file: struck.file, fault: struck.fault });
+        for struck in Arc::make_mut(&mut self.disk).take_faulted() {
+            env.emit(self.id, trail, WorldFact::DiskFaulted { file: struck.file, fault: struck.fault });
             if let Some(at) = struck.corrupted_at {
-                self.emit(process, trail, WorldFact::DiskCorrupted { file: struck.file, at });
+                env.emit(self.id, trail, WorldFact::DiskCorrupted { file: struck.file, at });
             }
-            self.suspect_disk(index, struck.rule, struck.fault);
-            self.faults.add_impact(Some(struck.rule), |impact| impact.disk_calls += 1);
+            // After a random fault has affected a disk call, the disk may have lost data.
+            let loss = worst_loss(self.id, struck.fault, &env.roles);
+            if is_random(struck.rule) && loss != CrashKind::Process {
+                self.suspected_loss = Some(self.suspected_loss.map_or(loss, |old| worse(old, loss)));
+            }
+            env.add_impact(Some(struck.rule), |impact| impact.disk_calls += 1);
         }
     }
 
     /// Deletes files from the disk of a server that is down. A running server is unaffected, because it holds its files open.
-    pub(in crate::sim) fn lose_files(&mut self, fault: FaultIndex, index: ProcessIndex, spec: &FileSpec, trail: Trail) {
-        if self.slots[index].is_up {
+    pub fn lose_files(&mut self, fault: FaultIndex, spec: &FileSpec, trail: Trail, env: &mut SimEnv) {
+        if self.is_up {
             return;
         }
-        for folder in self.slots[index].disk.folders() {
-            for name in self.slots[index].disk.files(folder) {
+        for folder in self.disk.folders() {
+            for name in self.disk.files(folder) {
                 let file = FilePath { folder, name };
-                if !matches(&self.roles, spec, file) {
+                if !matches(&env.roles, spec, file) {
                     continue;
                 }
-                let Some(bytes) = Arc::make_mut(&mut self.slots[index].disk).lose_file(file) else { continue };
-                self.emit(self.id(index), trail, WorldFact::DiskLost { file, bytes });
-                self.faults.add_impact(Some(fault), |impact| {
+                let Some(bytes) = Arc::make_mut(&mut self.disk).lose_file(file) else { continue };
+                env.emit(self.id, trail, WorldFact::DiskLost { file, bytes });
+                env.add_impact(Some(fault), |impact| {
                     impact.files_lost += 1;
                     impact.bytes_lost += bytes;
                 });
             }
         }
+    }
+}
+
+/// Returns the worst-case data loss that a random disk fault can cause on a server. The data is lost when the server next
+/// crashes.
+fn worst_loss(server: ProcessId, fault: DiskFault, roles: &Roles) -> CrashKind {
+    let is_voter = roles.voters().iter().any(|key| key.voter == server);
+    match fault {
+        DiskFault::WriteFailed | DiskFault::ReadFailed | DiskFault::Full | DiskFault::Stalled => CrashKind::Process,
+        DiskFault::SyncFailed => CrashKind::Power,
+        // The voter may have lost synced log entries. Replace the voter's disk, because the quorum relies on those entries as
+        // long as the directory ID stays the same.
+        DiskFault::SyncLied | DiskFault::ShortRead if is_voter => CrashKind::DiskReplaced,
+        DiskFault::SyncLied | DiskFault::ShortRead => CrashKind::Power,
+        DiskFault::BitRot | DiskFault::MisdirectedWrite => CrashKind::DiskReplaced,
     }
 }
 

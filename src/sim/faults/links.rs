@@ -60,9 +60,10 @@ impl LinkFault {
         is_along || (self.is_both_ways && self.from.contains(&to) && self.to.contains(&from))
     }
 
-    /// Returns every affected link as a sorted set of (sender, receiver) pairs.
-    pub(in crate::sim) fn links(&self) -> SortedSet<(ProcessIndex, ProcessIndex)> {
-        let pairs = self.from.iter().flat_map(|from| self.to.iter().map(|to| (*from, *to))).filter(|(from, to)| from != to);
+    /// Returns the links that the fault cuts, as a sorted set of (sender, receiver) pairs.
+    pub(in crate::sim) fn cut_links(&self) -> SortedSet<(ProcessIndex, ProcessIndex)> {
+        let senders = self.from.iter().filter(|_| self.effect == LinkEffect::Cut);
+        let pairs = senders.flat_map(|from| self.to.iter().map(|to| (*from, *to))).filter(|(from, to)| from != to);
         pairs.flat_map(|(from, to)| [Some((from, to)), self.is_both_ways.then_some((to, from))]).flatten().collect()
     }
 }
@@ -135,7 +136,7 @@ mod tests {
         faults.begin(link_fault(0, &[0], &[1, 2], true, LinkEffect::Cut));
         faults.begin(link_fault(1, &[1], &[0], false, LinkEffect::Cut));
         assert_eq!(faults.cut(c, a), Some(FaultIndex(0)));
-        assert_eq!(faults.end(FaultIndex(0)).map(|ended| ended.links().len()), Some(4));
+        assert_eq!(faults.end(FaultIndex(0)).map(|ended| ended.cut_links().len()), Some(4));
         assert_eq!((faults.cut(b, a), faults.cut(a, b)), (Some(FaultIndex(1)), None), "the second cut still applies, one way");
     }
 

@@ -8,29 +8,27 @@
 //!
 //! * `triggers` holds the faults that are waiting for an event.
 //! * `targets` resolves a fault's targets to processes and links.
-//! * `strike` starts and ends faults.
-//! * `links`, `answers`, `disks` and `shutdown` each implement one kind of fault.
+//! * `links`, `disks` and `shutdown` each implement one kind of fault. Response faults are part of `transport`.
+//!
+//! A fault can affect both processes and connections, so `World` starts and ends it (see `world/faults`).
 
-#[path = "../transport/answers.rs"]
-pub(super) mod answers;
 mod disks;
 pub(super) mod links;
-mod shutdown;
-#[path = "../world/faults.rs"]
-mod strike;
-mod targets;
+pub(super) mod shutdown;
+pub(super) mod targets;
 mod triggers;
 
 use std::ops::{Index, IndexMut};
 use std::sync::Arc;
+use tribunal_model::sorted::SortedMap;
 
 use self::shutdown::RollingRestart;
 use self::triggers::Triggers;
-use super::effect::Impact;
+use super::env::SimEnv;
 use super::process::{Instance, ProcessIndex, Slots};
 use super::report::FaultEffect;
-use super::retransmission::Way;
-use crate::event::{ConnectionNumber, FaultIndex};
+use super::transport::Way;
+use crate::event::{ConnectionNumber, Event, FaultIndex};
 use crate::scenario::{FAULTS_MAX, FaultAction, FaultSpec, When};
 use crate::time::{Duration, Instant};
 
@@ -84,90 +82,92 @@ pub(super) fn is_random(fault: FaultIndex) -> bool {
 
 #[derive(Clone, Debug)]
 pub(super) struct FaultRecord {
-    spec: Arc<FaultSpec>,
+    pub spec: Arc<FaultSpec>,
     /// The time at which the fault was injected.
     struck: Option<Instant>,
     /// The affected processes. Roles are resolved only once, so this list does not change while the fault is active.
-    victims: Vec<Instance>,
+    pub victims: Vec<Instance>,
     /// The number of processes that have been restarted after this fault's controlled shutdown.
     returned: usize,
-    rolling: RollingRestart,
-    is_over: bool,
-    impact: Impact,
+    pub rolling: RollingRestart,
+    pub is_over: bool,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Faults {
-    scripted: Vec<FaultRecord>,
-    random: Vec<FaultRecord>,
+    /// The scripted faults, followed by the random faults.
+    records: SortedMap<FaultIndex, FaultRecord>,
+    random_count: u16,
     triggers: Triggers,
 }
 
 impl Faults {
-    pub(super) fn add(&mut self, spec: FaultSpec) -> FaultIndex {
-        let fault = FaultIndex(u16::try_from(self.scripted.len()).expect("the scenario parser rejects more than 32,768 faults"));
-        if let When::After(trigger, delay) = &spec.when {
+    /// Adds a scripted fault.
+    pub(super) fn add(&mut self, spec: FaultSpec, env: &mut SimEnv) -> FaultIndex {
+        let count = self.records.len() - usize::from(self.random_count);
+        let fault = FaultIndex(u16::try_from(count).expect("the scenario parser rejects more than 32,768 faults"));
+        if let When::At(at) = spec.when {
+            env.schedule_fault(at, FaultTask::Strike(fault));
+        } else if let When::After(trigger, delay) = &spec.when {
             self.triggers.add(fault, trigger.clone(), *delay);
         }
-        self.scripted.push(FaultRecord::new(spec));
+        self.records.insert(fault, FaultRecord::new(spec));
         fault
+    }
+
+    /// Schedules the faults that are triggered by an event of the process at `index`.
+    pub(super) fn trigger(&mut self, index: ProcessIndex, event: &Event, env: &mut SimEnv) {
+        for due in self.triggers.observe(index, env.id(index), event.at, &event.fact, &env.roles) {
+            // The process that emitted the triggering event has already run at this instant, so the fault fires at least 1 µs
+            // later.
+            env.schedule_fault(env.now.plus(due.delay.max(Duration(1))), FaultTask::Strike(due.fault));
+        }
     }
 
     /// Returns whether another random fault can be added without exhausting the range of fault indexes.
     pub(super) fn may_add_random(&self) -> bool {
-        self.random.len() < FAULTS_MAX
+        usize::from(self.random_count) < FAULTS_MAX
     }
 
     pub(super) fn add_random(&mut self, spec: FaultSpec) -> FaultIndex {
-        let count = u16::try_from(self.random.len()).expect("a run has fewer than 32,768 random faults");
-        self.random.push(FaultRecord::new(spec));
-        FaultIndex(FaultIndex::FIRST_RANDOM.0 + count)
-    }
-
-    /// Updates the recorded impact of a fault. Does nothing if `fault` is `None`.
-    pub(super) fn add_impact(&mut self, fault: Option<FaultIndex>, change: impl FnOnce(&mut Impact)) {
-        if let Some(fault) = fault {
-            change(&mut self[fault].impact);
-        }
+        let fault = FaultIndex(FaultIndex::FIRST_RANDOM.0 + self.random_count);
+        self.random_count += 1;
+        self.records.insert(fault, FaultRecord::new(spec));
+        fault
     }
 
     /// Returns whether this incarnation is down because of an active fault that will restart the process later.
-    fn holds_down(&self, instance: Instance) -> bool {
+    pub(super) fn holds_down(&self, instance: Instance) -> bool {
         let keeps_down = |action: &FaultAction| matches!(action, FaultAction::Crash { .. } | FaultAction::ShutDown { .. });
-        self.iter().any(|(record, _)| !record.is_over && keeps_down(&record.spec.action) && record.victims.contains(&instance))
+        self.records.values().any(|record| !record.is_over && keeps_down(&record.spec.action) && record.victims.contains(&instance))
     }
 
     pub(super) fn scripted(&self) -> Vec<FaultSpec> {
-        self.scripted.iter().map(|record| FaultSpec::clone(&record.spec)).collect()
+        self.records.range(..FaultIndex::FIRST_RANDOM).map(|(_, record)| FaultSpec::clone(&record.spec)).collect()
     }
 
     /// Returns the random faults that were injected, in order.
     pub(super) fn random_struck(&self) -> Vec<FaultSpec> {
-        self.random.iter().filter(|record| record.struck.is_some()).map(|record| FaultSpec::clone(&record.spec)).collect()
+        let random = self.records.range(FaultIndex::FIRST_RANDOM..).map(|(_, record)| record);
+        random.filter(|record| record.struck.is_some()).map(|record| FaultSpec::clone(&record.spec)).collect()
     }
 
-    /// Returns the impact of each fault up to `now`, listing scripted faults before random faults.
-    pub(super) fn effects(&self, slots: &Slots, now: Instant) -> Vec<FaultEffect> {
-        let effects = self.iter().map(|(record, is_random)| {
-            let mut effect = record.impact;
+    /// Returns the impact of each fault so far, listing scripted faults before random faults.
+    pub(super) fn effects(&self, slots: &Slots, env: &SimEnv) -> Vec<FaultEffect> {
+        let effects = self.records.iter().map(|(&fault, record)| {
+            let mut effect = env.impact(fault);
             // The recorded impact does not yet include the downtime of processes that are still down or paused.
             let stops = matches!(record.spec.action, FaultAction::Crash { .. } | FaultAction::Pause { .. });
-            let span = record.struck.map_or(Duration::ZERO, |struck| now.since(struck));
+            let span = record.struck.map_or(Duration::ZERO, |struck| env.now.since(struck));
             for victim in record.victims.iter().filter(|_| stops && !record.is_over) {
                 let slot = &slots[victim.index];
                 if slots.is_current(*victim) && (!slot.is_up || slot.pauses > 0) {
                     effect.stopped = effect.stopped.plus(span);
                 }
             }
-            FaultEffect { text: record.spec.text.clone(), effect, is_random }
+            FaultEffect { text: record.spec.text.clone(), effect, is_random: is_random(fault) }
         });
         effects.collect()
-    }
-
-    /// Iterates over the scripted faults and then the random faults. Each fault is paired with a flag that is true if the fault is
-    /// random.
-    fn iter(&self) -> impl Iterator<Item = (&FaultRecord, bool)> {
-        self.scripted.iter().map(|record| (record, false)).chain(self.random.iter().map(|record| (record, true)))
     }
 }
 
@@ -175,34 +175,34 @@ impl Index<FaultIndex> for Faults {
     type Output = FaultRecord;
 
     fn index(&self, fault: FaultIndex) -> &FaultRecord {
-        let found = match fault.0.checked_sub(FaultIndex::FIRST_RANDOM.0) {
-            None => self.scripted.get(usize::from(fault.0)),
-            Some(number) => self.random.get(usize::from(number)),
-        };
-        found.expect("every fault index comes from `add` or `add_random`")
+        self.records.get(&fault).expect("every fault index comes from `add` or `add_random`")
     }
 }
 
 impl IndexMut<FaultIndex> for Faults {
     fn index_mut(&mut self, fault: FaultIndex) -> &mut FaultRecord {
-        let found = match fault.0.checked_sub(FaultIndex::FIRST_RANDOM.0) {
-            None => self.scripted.get_mut(usize::from(fault.0)),
-            Some(number) => self.random.get_mut(usize::from(number)),
-        };
-        found.expect("every fault index comes from `add` or `add_random`")
+        self.records.get_mut(&fault).expect("every fault index comes from `add` or `add_random`")
     }
 }
 
 impl FaultRecord {
     fn new(spec: FaultSpec) -> Self {
-        Self {
-            spec: Arc::new(spec),
-            struck: None,
-            victims: Vec::new(),
-            returned: 0,
-            rolling: RollingRestart::default(),
-            is_over: false,
-            impact: Impact::default(),
+        let (spec, rolling) = (Arc::new(spec), RollingRestart::default());
+        Self { spec, struck: None, victims: Vec::new(), returned: 0, rolling, is_over: false }
+    }
+
+    /// Binds the fault to the current incarnations of its targets.
+    pub(super) fn begin(&mut self, targets: &[ProcessIndex], slots: &Slots, now: Instant) {
+        self.struck = Some(now);
+        self.victims = targets.iter().map(|index| slots.instance(*index)).collect();
+        if let FaultAction::RollingRestart { between, .. } = self.spec.action {
+            self.rolling = RollingRestart::new(targets, between);
         }
+    }
+
+    /// Ends the fault and returns how long it was active.
+    pub(super) fn end(&mut self, now: Instant) -> Duration {
+        self.is_over = true;
+        now.since(self.struck.unwrap_or(now))
     }
 }

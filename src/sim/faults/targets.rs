@@ -13,8 +13,8 @@ use crate::time::Duration;
 
 /// The simulation state needed to resolve fault targets at one instant.
 pub(crate) struct Targets<'w> {
-    pub(super) setup: &'w Setup,
-    pub(super) roles: &'w Roles,
+    pub(in crate::sim) setup: &'w Setup,
+    pub(in crate::sim) roles: &'w Roles,
 }
 
 impl Targets<'_> {
@@ -44,7 +44,7 @@ impl Targets<'_> {
 
     /// Builds the link fault for an action. Returns `None` if the action does not affect links or if either end of the link matches
     /// no process.
-    pub(super) fn link_fault(&self, fault: FaultIndex, action: &FaultAction) -> Option<LinkFault> {
+    pub(in crate::sim) fn link_fault(&self, fault: FaultIndex, action: &FaultAction) -> Option<LinkFault> {
         let (from, to, is_both_ways, effect, only) = match action {
             FaultAction::Cut { from, to, one_way } => (from, to, !one_way, LinkEffect::Cut, None),
             FaultAction::Loss { from, to, ppm, only } => (from, to, false, LinkEffect::Loss(*ppm), *only),
@@ -64,7 +64,7 @@ impl Targets<'_> {
     }
 
     /// Returns the processes that match the targets, without duplicates.
-    pub(super) fn resolve_all(&self, targets: &[Target]) -> Vec<ProcessIndex> {
+    pub(in crate::sim) fn resolve_all(&self, targets: &[Target]) -> Vec<ProcessIndex> {
         let mut indexes: Vec<ProcessIndex> = Vec::new();
         for index in targets.iter().flat_map(|target| self.resolve(target)) {
             // Use a list rather than a set, because faults must be applied to processes in file order.

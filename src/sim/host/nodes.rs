@@ -111,7 +111,7 @@ async fn follow(shared: &Arc<Shared>, nodes: &mut [Option<NodeHandle>], changes:
 
 fn build(shared: &Arc<Shared>, index: ProcessIndex) -> NodeHandle {
     let shared = Arc::clone(shared);
-    let name = shared.world().id(index).to_string();
+    let name = shared.world().processes().nth(index.as_usize()).map(|(id, _)| id.to_string()).unwrap_or_default();
     Handle::current().create_node().name(name).init(move || run_process(Arc::clone(&shared), index)).build()
 }
 

@@ -11,28 +11,29 @@
 //! the second fault applies to the next call instead.
 //!
 //! A single API call from an external client can map to any number of simulated requests, including zero (see
-//! [`World::begin_call`]).
+//! [`World::begin_call`](crate::sim::world::World::begin_call)).
 //!
 //! Invariant: this module holds state only while a response fault is active or an affected call is still in progress.
 
 use tribunal_model::sorted::SortedMap;
 
-use crate::context::{Effect, Outgoing, Payload, ReplyTo};
+use super::network::{Body, Flight};
+use super::{Rejection, Transport};
+use crate::context::{Outgoing, Payload, ReplyTo};
 use crate::error::ErrorCode;
-use crate::event::{ConnectionNumber, DropReason, FaultIndex, MessageFacts, NetworkFact};
+use crate::event::{CloseReason, ConnectionNumber, DropReason, FaultIndex, MessageFacts, NetworkFact};
 use crate::ids::{PartitionIndex, ProcessId, Step};
 use crate::protocol::Request;
 use crate::scenario::{AnswerHarm, AnswerSpec};
-use crate::sim::carry::wants_answer;
+use crate::sim::env::SimEnv;
 use crate::sim::faults::FaultTask;
-use crate::sim::process::{PendingInput, ProcessIndex};
+use crate::sim::process::{ProcessIndex, Slots};
 use crate::sim::roles::Roles;
-use crate::sim::world::World;
 use crate::time::{Duration, Trail};
 
 /// The active response faults and the calls that they affect.
 #[derive(Clone, Debug, Default)]
-pub(in crate::sim) struct AnswerFaults {
+pub(super) struct AnswerFaults {
     /// The active response faults, in the order in which they were injected.
     rules: Vec<AnswerRule>,
     /// The in-progress calls whose responses will be affected.
@@ -105,63 +106,24 @@ impl AnswerRule {
 }
 
 impl AnswerFaults {
-    pub(super) fn begin(&mut self, fault: FaultIndex, spec: &AnswerSpec) {
-        self.rules.push(AnswerRule { fault, spec: spec.clone(), calls: 0, left: spec.times });
-    }
-
-    pub(super) fn end(&mut self, fault: FaultIndex) {
-        self.rules.retain(|rule| rule.fault != fault);
-    }
-
     /// Returns whether a response fault is active or an affected call is still in progress.
-    pub(in crate::sim) fn is_active(&self) -> bool {
+    pub(super) fn is_active(&self) -> bool {
         !(self.rules.is_empty() && self.struck.is_empty() && self.late.is_empty() && self.calls.is_empty())
     }
 
-    pub(in crate::sim) fn has_late(&self) -> bool {
-        !self.late.is_empty()
-    }
-
-    /// Starts tracking a multi-request call from an external client.
-    pub(in crate::sim) fn begin_call(&mut self, connection: ConnectionNumber, api: u8) {
-        if self.is_active() {
-            self.calls.insert(connection, CallInParts { api, is_decided: false, is_ending: false });
-        }
-    }
-
-    /// Marks the response to a multi-request call as ready. Returns whether a fault may affect the response.
-    pub(in crate::sim) fn end_call(&mut self, connection: ConnectionNumber) -> bool {
-        let is_struck = self.struck.get_mut(&connection).is_some_and(|harm| {
-            // Clear the rejection, because the call has already been rejected.
-            harm.refusal = None;
-            *harm != CallHarm::default()
-        });
-        if !is_struck {
-            self.struck.remove(&connection);
-        }
-        let Some(part) = self.calls.get_mut(&connection) else { return false };
-        part.is_ending = is_struck || !part.is_decided;
-        if part.is_ending {
-            return true;
-        }
-        self.calls.remove(&connection);
-        false
-    }
-
     /// Stops tracking a call that will never finish because the client closed the connection.
-    pub(in crate::sim) fn forget_call(&mut self, connection: ConnectionNumber) {
+    pub(super) fn forget_call(&mut self, connection: ConnectionNumber) {
         self.calls.remove(&connection);
     }
 
     /// Discards the response fault state of a terminated server and of each connection for which `is_over` returns true. Returns
     /// the server's delayed responses, which will never be sent.
-    fn end_server(&mut self, server: ProcessIndex, is_over: impl Fn(ConnectionNumber) -> bool) -> Vec<Outgoing> {
+    pub(super) fn end_server(&mut self, server: ProcessIndex, is_over: impl Fn(ConnectionNumber) -> bool) -> Vec<Outgoing> {
         self.struck.retain(|number, _| !is_over(*number));
         self.calls.retain(|number, _| !is_over(*number));
-        let (unsent, late): (SortedMap<_, _>, _) =
-            std::mem::take(&mut self.late).into_iter().partition(|(_, (from, _))| *from == server);
-        self.late = late;
-        unsent.into_iter().map(|(_, (_, outgoing))| outgoing).collect()
+        let unsent = self.late.values().filter(|(from, _)| *from == server).map(|(_, outgoing)| outgoing.clone()).collect();
+        self.late.retain(|_, (from, _)| *from != server);
+        unsent
     }
 
     /// Decides which response faults apply to an API call. Every fault that matches the call increments its call counter.
@@ -185,113 +147,127 @@ impl AnswerFaults {
     }
 }
 
-impl World {
-    /// Returns whether a response fault rejects a request that the server has just read. A rejected request has already received
-    /// its error response and must not reach the state machine.
-    pub(in crate::sim) fn refuses(&mut self, server: ProcessIndex, request: &Request, reply_to: ReplyTo, delivered: Step) -> bool {
-        let ReplyTo { client, connection, purpose, correlation, origin } = reply_to;
+impl Transport {
+    pub fn begin_answer_fault(&mut self, fault: FaultIndex, spec: &AnswerSpec) {
+        self.answers.rules.push(AnswerRule { fault, spec: spec.clone(), calls: 0, left: spec.times });
+    }
+
+    pub fn end_answer_fault(&mut self, fault: FaultIndex) {
+        self.answers.rules.retain(|rule| rule.fault != fault);
+    }
+
+    pub fn has_late_answers(&self) -> bool {
+        !self.answers.late.is_empty()
+    }
+
+    /// Starts tracking a multi-request call from an external client.
+    pub fn begin_call(&mut self, connection: ConnectionNumber, api: u8) {
+        if self.answers.is_active() {
+            self.answers.calls.insert(connection, CallInParts { api, is_decided: false, is_ending: false });
+        }
+    }
+
+    /// Marks the response to a multi-request call as ready. Returns whether a fault may affect the response.
+    pub fn end_call(&mut self, connection: ConnectionNumber) -> bool {
+        let is_struck = self.answers.struck.get_mut(&connection).is_some_and(|harm| {
+            // Clear the rejection, because the call has already been rejected.
+            harm.refusal = None;
+            *harm != CallHarm::default()
+        });
+        if !is_struck {
+            self.answers.struck.remove(&connection);
+        }
+        let Some(part) = self.answers.calls.get_mut(&connection) else { return false };
+        part.is_ending = is_struck || !part.is_decided;
+        if part.is_ending {
+            return true;
+        }
+        self.answers.calls.remove(&connection);
+        false
+    }
+
+    pub fn harms_answers(&self) -> bool {
+        self.answers.is_active()
+    }
+
+    /// Removes a response whose injected delay has expired, and returns it together with the server that must send it.
+    pub fn take_late_answer(&mut self, connection: ConnectionNumber) -> Option<(ProcessIndex, Outgoing)> {
+        self.answers.late.remove(&connection)
+    }
+
+    /// Sends an error response if a fault rejects a request that the server has just read. `delivered` is the step of the request's
+    /// `MessageDelivered` event.
+    pub(super) fn reject(&mut self, flight: &Flight, delivered: Step, slots: &Slots, env: &mut SimEnv) -> Option<Rejection> {
+        let Flight { sent: origin, from, to: server, connection, purpose, .. } = *flight;
+        let Body::Request(correlation, ref request) = flight.body else { return None };
+        let client = env.id(from);
         // Response faults apply only to client requests that expect a response. To disrupt traffic between brokers, use a link
         // fault.
-        if !matches!(client, ProcessId::Client(_)) || !wants_answer(request) {
-            return false;
+        if !matches!(client, ProcessId::Client(_)) || !flight.body.wants_answer() {
+            return None;
         }
-        let from = self.index_of(client);
-        let faults = &mut self.network.answers;
+        let faults = &mut self.answers;
         let part = faults.calls.get_mut(&connection);
         let api = part.as_ref().map_or(request.api() as u8, |part| part.api);
         let is_decided = part.is_some_and(|part| std::mem::replace(&mut part.is_decided, true));
         if !is_decided {
-            let harm = faults.decide(&Call { api, client: self.setup.name_at(from), request, roles: &self.roles });
+            let harm = faults.decide(&Call { api, client: env.setup.name_at(from), request, roles: &env.roles });
             if harm != CallHarm::default() {
                 faults.struck.insert(connection, harm);
             }
         }
-        let Some((fault, code)) = faults.struck.get(&connection).and_then(|harm| harm.refusal) else { return false };
+        let (fault, code) = faults.struck.get(&connection)?.refusal?;
         let fact = NetworkFact::RequestRefused { sent: origin, from: client, code, fault };
-        let refused = self.emit(self.id(server), Trail { cause: delivered, origin }, fact);
+        let cause = env.emit(env.id(server), Trail { cause: delivered, origin }, fact);
         if !is_decided {
-            self.faults.add_impact(Some(fault), |impact| impact.refused += 1);
+            env.add_impact(Some(fault), |impact| impact.refused += 1);
         }
+        let reply_to = ReplyTo { client, connection, purpose, correlation, origin };
         let response = request.refused(code);
         let message = MessageFacts { purpose, correlation, ..response.facts() };
-        let fact = NetworkFact::MessageSent { to: client, message };
-        let sent = self.emit(self.id(server), Trail { cause: refused, origin }, fact);
+        let sent = env.emit(env.id(server), Trail { cause, origin }, NetworkFact::MessageSent { to: client, message });
         let payload = Payload::Response { reply_to, response };
-        self.send_with_answer_faults(server, Outgoing { sent, origin, to: client, payload });
-        if code == ErrorCode::UnknownMemberId && matches!(self.id(server), ProcessId::Broker(_)) {
-            for (group, member) in request.members() {
-                // Remove the member before the broker reads any other request.
-                self.slots[server].inbox.push_front(PendingInput::RemoveMember(group, member, refused));
-            }
-        }
-        self.take_waiting_input(server);
-        true
+        let readable = self.send(server, Outgoing { sent, origin, to: client, payload }, slots, env);
+        let removes_members = code == ErrorCode::UnknownMemberId && matches!(env.id(server), ProcessId::Broker(_));
+        Some(Rejection { cause, readable, removed: if removes_members { request.members() } else { Vec::new() } })
     }
 
     /// Applies response faults to an outgoing message. Returns the message unless a fault drops or delays it.
-    pub(in crate::sim) fn harm_answer(&mut self, server: ProcessIndex, outgoing: Outgoing) -> Option<Outgoing> {
+    pub(super) fn harm_answer(&mut self, server: ProcessIndex, outgoing: Outgoing, env: &mut SimEnv) -> Option<Outgoing> {
         let Payload::Response { reply_to: ReplyTo { connection, .. }, .. } = outgoing.payload else { return Some(outgoing) };
-        let faults = &mut self.network.answers;
+        let faults = &mut self.answers;
         if faults.calls.get(&connection).is_some_and(|part| !part.is_ending) {
             return Some(outgoing);
         }
         faults.calls.remove(&connection);
         let harm = faults.struck.remove(&connection).unwrap_or_default();
         // The client may have closed the connection after sending the request.
-        if harm == CallHarm::default() || !self.network.get(connection).is_some_and(|known| known.is_open) {
+        if harm == CallHarm::default() || !self.is_open(connection) {
             return Some(outgoing);
         }
         let trail = Trail { cause: outgoing.sent, origin: outgoing.origin };
         let mut wait = Duration::ZERO;
         for (fault, by) in &harm.delays {
             wait = wait.plus(*by);
-            self.emit(
-                self.id(server),
-                trail,
-                NetworkFact::MessageDelayed { sent: outgoing.sent, by_us: by.0, fault: Some(*fault) },
-            );
-            self.faults.add_impact(Some(*fault), |impact| impact.delayed += 1);
+            let fact = NetworkFact::MessageDelayed { sent: outgoing.sent, by_us: by.0, fault: Some(*fault) };
+            env.emit(env.id(server), trail, fact);
+            env.add_impact(Some(*fault), |impact| impact.delayed += 1);
         }
         if wait > Duration::ZERO {
-            let faults = &mut self.network.answers;
             // If the response is both delayed and dropped, drop it after the delay.
             if harm.drop.is_some() {
-                faults.struck.insert(connection, CallHarm { drop: harm.drop, ..CallHarm::default() });
+                self.answers.struck.insert(connection, CallHarm { drop: harm.drop, ..CallHarm::default() });
             }
-            faults.late.insert(connection, (server, outgoing));
-            self.schedule_fault(self.now.plus(wait), FaultTask::Answer(connection));
+            self.answers.late.insert(connection, (server, outgoing));
+            env.schedule_fault(env.now.plus(wait), FaultTask::Answer(connection));
             return None;
         }
         let Some(fault) = harm.drop else { return Some(outgoing) };
         let Outgoing { sent, to, .. } = outgoing;
         let fact = NetworkFact::MessageDropped { sent, to, why: DropReason::Disconnected, fault: Some(fault) };
-        let dropped = self.emit(self.id(server), trail, fact);
-        self.faults.add_impact(Some(fault), |impact| impact.dropped += 1);
-        self.disconnect(connection, dropped);
+        let dropped = env.emit(env.id(server), trail, fact);
+        env.add_impact(Some(fault), |impact| impact.dropped += 1);
+        self.close_by_server(connection, dropped, CloseReason::Reset, env);
         None
-    }
-
-    /// Sends a response whose injected delay has expired.
-    pub(in crate::sim) fn send_late_answer(&mut self, connection: ConnectionNumber) {
-        let late = self.network.answers.late.remove(&connection);
-        let Some((server, outgoing)) = late else { return };
-        let slot = &mut self.slots[server];
-        if slot.pauses > 0 {
-            // A paused process cannot send, so add the response to the process's pending effects. The response is sent when the
-            // process resumes.
-            slot.is_busy = true;
-            slot.pending_effects.push(Effect::Send(outgoing));
-            return;
-        }
-        self.send_with_answer_faults(server, outgoing);
-        self.take_waiting_input(server);
-    }
-
-    /// Drops the delayed responses of a server that has terminated.
-    pub(in crate::sim) fn drop_late_answers(&mut self, server: ProcessIndex) {
-        let mut faults = std::mem::take(&mut self.network.answers);
-        let unsent = faults.end_server(server, |number| self.network.get(number).is_none_or(|known| known.server == server));
-        self.network.answers = faults;
-        unsent.iter().for_each(|outgoing| self.drop_unsent(server, outgoing));
     }
 }

@@ -13,18 +13,19 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::faults::FaultTask;
-use super::network::Flight;
-use super::process::ProcessIndex;
-use super::world::World;
+use super::network::{Connection, Flight};
+use super::{Inbound, Obstacle, Transport};
 use crate::choice::{ChoiceKind, Odds, Subject};
-use crate::event::{CloseReason, ConnectionNumber, DropReason, FaultIndex, Purpose};
+use crate::event::{CloseReason, ConnectionNumber, DropReason, NetworkFact, Purpose};
 use crate::ids::ProcessId;
-use crate::time::{Duration, Instant};
+use crate::sim::env::SimEnv;
+use crate::sim::faults::FaultTask;
+use crate::sim::process::{ProcessIndex, Slots};
+use crate::time::{Duration, Instant, Trail};
 
 /// The times at which the operating system sends a SYN, relative to the first attempt. The last entry is the time at which the
 /// connection attempt fails.
-const QUESTIONS: [Duration; 12] = [
+const SYN_TIMES: [Duration; 12] = [
     Duration::ZERO,
     Duration::from_millis(1_000),
     Duration::from_millis(2_000),
@@ -46,11 +47,10 @@ const CONNECTING: u64 = 2_000;
 pub(super) struct Attempt {
     since: Instant,
     /// The number of SYN attempts that have been lost.
-    asked: usize,
+    lost_syns: usize,
     /// The time at which the client's connection setup timeout expires.
-    gives_up: Instant,
-    why: DropReason,
-    fault: Option<FaultIndex>,
+    deadline: Instant,
+    obstacle: Obstacle,
     /// The requests that are waiting for the connection, in send order.
     held: VecDeque<Arc<Flight>>,
 }
@@ -58,137 +58,123 @@ pub(super) struct Attempt {
 impl Attempt {
     /// Returns the time of the next SYN or of the client's timeout, whichever comes first.
     fn due(&self) -> Instant {
-        let next = QUESTIONS.get(self.asked).map_or(self.gives_up, |after| self.since.plus(*after));
-        next.min(self.gives_up)
+        let next = SYN_TIMES.get(self.lost_syns).map_or(self.deadline, |after| self.since.plus(*after));
+        next.min(self.deadline)
     }
 }
 
-/// The number of consecutive connection setup timeouts for each combination of client, server and connection `Purpose`.
-pub(super) type SetupFailures = tribunal_model::sorted::SortedMap<(ProcessIndex, ProcessIndex, Purpose), u32>;
-
-impl World {
+impl Transport {
     /// Starts establishing a new connection. If a fault blocks the handshake in either direction, the client's requests wait for
     /// the connection.
-    pub(super) fn begin_connecting(&mut self, number: ConnectionNumber) {
-        let Some((why, fault)) = self.obstacle(number) else { return self.reset_setup_timeout(number) };
-        let since = self.now;
-        let gives_up = since.plus(self.setup_timeout(number));
-        let attempt = Attempt { since, asked: 1, gives_up, why, fault, held: VecDeque::new() };
-        self.schedule_fault(attempt.due(), FaultTask::Connect(number));
-        self.network.attempts.insert(number, attempt);
+    pub(super) fn begin_connecting(
+        &mut self,
+        opened: Connection,
+        trail: Trail,
+        slots: &Slots,
+        env: &mut SimEnv,
+    ) -> ConnectionNumber {
+        let Connection { number: connection, client, server, purpose, .. } = opened;
+        env.emit(env.id(client), trail, NetworkFact::ConnectionOpened { server: env.id(server), purpose, connection });
+        if let Some(obstacle) = self.send_syn(&opened, slots, env) {
+            let deadline = env.now.plus(self.setup_timeout(&opened, env));
+            let attempt = Attempt { since: env.now, lost_syns: 1, deadline, obstacle, held: VecDeque::new() };
+            env.schedule_fault(attempt.due(), FaultTask::Connect(connection));
+            self.attempts.insert(connection, attempt);
+        }
+        connection
     }
 
     /// Returns the connections that a process is still trying to establish.
-    pub(super) fn connecting_of(&self, client: ProcessIndex) -> Vec<(ProcessId, Purpose)> {
-        if self.network.attempts.is_empty() {
+    #[inline]
+    pub fn connecting_of(&self, client: ProcessIndex, slots: &Slots) -> Vec<(ProcessId, Purpose)> {
+        if self.attempts.is_empty() {
             return Vec::new();
         }
-        let connections = self.network.attempts.keys().filter_map(|number| self.network.get(*number));
+        let connections = self.attempts.keys().filter_map(|number| self.network.get(*number));
         let own = connections.filter(|connection| connection.client == client);
-        own.map(|connection| (self.id(connection.server), connection.purpose)).collect()
+        own.map(|connection| (slots[connection.server].id, connection.purpose)).collect()
     }
 
     /// Holds a request until its connection is established. Returns the request if the connection is already established.
-    pub(super) fn wait_for_connection(&mut self, flight: Arc<Flight>) -> Option<Arc<Flight>> {
-        if self.network.attempts.is_empty() {
+    pub(super) fn wait_for_connection(&mut self, flight: Arc<Flight>, env: &mut SimEnv) -> Option<Arc<Flight>> {
+        if self.attempts.is_empty() {
             return Some(flight);
         }
-        let Some(attempt) = self.network.attempts.get_mut(&flight.connection) else { return Some(flight) };
-        attempt.held.push_back(Arc::clone(&flight));
-        let (why, fault) = (attempt.why, attempt.fault);
-        if let Some(connection) = self.network.get_mut(flight.connection) {
-            connection.in_flight += 1;
-        }
-        self.tell_held(&flight, why, fault);
+        let Some(attempt) = self.attempts.get_mut(&flight.connection) else { return Some(flight) };
+        flight.report_held(attempt.obstacle, env);
+        attempt.held.push_back(flight);
         None
     }
 
-    /// Retries the connection handshake, or fails the connection if the setup timeout has expired.
-    pub(super) fn connect_again(&mut self, number: ConnectionNumber) {
-        let Some(mut attempt) = self.network.attempts.remove(&number) else { return };
-        let Some((client, server, purpose)) = self.network.get(number).map(|known| (known.client, known.server, known.purpose))
-        else {
-            return;
-        };
-        let peer = (client, server, purpose);
-        if self.now >= attempt.gives_up || attempt.asked + 1 >= QUESTIONS.len() {
-            *self.network.setup_failures.entry(peer).or_default() += 1;
-            let (why, fault) = (attempt.why, attempt.fault);
-            self.drop_unconnected(attempt, why, fault);
-            return self.end_connection(number, CloseReason::SetupTimedOut);
+    /// Retries the connection handshake. If the setup timeout has expired, returns a reset for the client instead.
+    pub fn connect_again(&mut self, number: ConnectionNumber, slots: &Slots, env: &mut SimEnv) -> Option<Inbound> {
+        let mut attempt = self.attempts.remove(&number)?;
+        let connection @ Connection { client, server, purpose, .. } = *self.network.get(number)?;
+        if env.now >= attempt.deadline || attempt.lost_syns + 1 >= SYN_TIMES.len() {
+            *self.setup_failures.entry((client, server, purpose)).or_default() += 1;
+            self.drop_held(attempt.held, attempt.obstacle, env);
+            return Some(self.time_out(connection, CloseReason::SetupTimedOut));
         }
-        if let Some((why, fault)) = self.obstacle(number) {
-            attempt.asked += 1;
-            (attempt.why, attempt.fault) = (why, fault);
-            self.schedule_fault(attempt.due(), FaultTask::Connect(number));
-            self.network.attempts.insert(number, attempt);
-            return;
+        if let Some(obstacle) = self.send_syn(&connection, slots, env) {
+            attempt.lost_syns += 1;
+            attempt.obstacle = obstacle;
+            env.schedule_fault(attempt.due(), FaultTask::Connect(number));
+            self.attempts.insert(number, attempt);
+            return None;
         }
-        self.reset_setup_timeout(number);
         // The server may have restarted since the client started connecting.
-        let incarnation = self.slots[server].incarnation;
-        if let Some(connection) = self.network.get_mut(number) {
-            connection.server_incarnation = incarnation;
-        }
+        self.network.get_mut(number)?.server_incarnation = slots[server].incarnation;
         for flight in attempt.held {
-            let latency = self.latency_again(&flight);
-            self.schedule(flight, latency);
+            let latency = self.latency_again(&flight, env);
+            self.schedule(flight, latency, env);
         }
-    }
-
-    /// Resets the client's setup timeout after a handshake has reached the server (`ClusterConnectionStates.ready`). A server that
-    /// is down refuses the connection, which does not reset the timeout.
-    fn reset_setup_timeout(&mut self, number: ConnectionNumber) {
-        if let Some(connection) = self.network.get(number).copied().filter(|connection| self.slots[connection.server].is_up) {
-            self.network.setup_failures.remove(&(connection.client, connection.server, connection.purpose));
-        }
+        None
     }
 
     /// Drops the waiting requests of a client that has abandoned its connection attempt.
-    pub(super) fn stop_connecting(&mut self, number: ConnectionNumber, why: DropReason) {
-        if let Some(attempt) = self.network.attempts.remove(&number) {
-            self.drop_unconnected(attempt, why, None);
+    pub(super) fn stop_connecting(&mut self, number: ConnectionNumber, why: DropReason, env: &mut SimEnv) {
+        if let Some(attempt) = self.attempts.remove(&number) {
+            self.drop_held(attempt.held, (why, None), env);
         }
     }
 
-    fn drop_unconnected(&mut self, attempt: Attempt, why: DropReason, fault: Option<FaultIndex>) {
-        for flight in attempt.held {
-            self.drop_message(&flight, why, fault);
-            self.network.landed(flight.connection);
-        }
-    }
-
-    /// Returns the reason why the connection cannot be established now, if any.
-    fn obstacle(&mut self, number: ConnectionNumber) -> Option<(DropReason, Option<FaultIndex>)> {
-        let (client, server) = self.network.get(number).map(|connection| (connection.client, connection.server))?;
-        let faults = &self.network.faults;
-        if let Some(fault) = faults.cut(client, server).or_else(|| faults.cut(server, client)) {
+    /// Attempts the TCP handshake, and returns the reason if the handshake fails.
+    fn send_syn(&mut self, connection: &Connection, slots: &Slots, env: &mut SimEnv) -> Option<Obstacle> {
+        let Connection { client, server, purpose, .. } = *connection;
+        if let Some(fault) = self.links.cut(client, server).or_else(|| self.links.cut(server, client)) {
             return Some((DropReason::Cut, Some(fault)));
         }
-        if self.is_silent(server) {
+        if slots[server].is_silent() {
             return Some((DropReason::DeadPeer, None));
         }
         // Make the random choice only if a packet loss fault is active.
-        let (fault, ppm) = faults.for_message(client, server, None).loss?;
-        let subject = Subject::link(self.id(client), self.id(server), CONNECTING);
-        let is_lost = self.choices.choose(ChoiceKind::Loss, subject, Odds::Chance { ppm }) == 1;
-        is_lost.then_some((DropReason::Loss, Some(fault)))
+        let subject = Subject::link(env.id(client), env.id(server), CONNECTING);
+        if let Some((fault, ppm)) = self.links.for_message(client, server, None).loss
+            && env.choices.choose(ChoiceKind::Loss, subject, Odds::Chance { ppm }) == 1
+        {
+            return Some((DropReason::Loss, Some(fault)));
+        }
+        // A completed handshake resets the client's setup timeout (`ClusterConnectionStates.ready`). A server that is down refuses
+        // the connection, which does not reset the timeout.
+        if slots[server].is_up {
+            self.setup_failures.remove(&(client, server, purpose));
+        }
+        None
     }
 
     /// Returns the client's setup timeout for this connection.
-    fn setup_timeout(&mut self, number: ConnectionNumber) -> Duration {
-        let longest = QUESTIONS.last().copied().unwrap_or(Duration::ZERO);
-        let Some(connection) = self.network.get(number).copied().filter(|connection| !connection.is_outside) else {
+    fn setup_timeout(&self, connection: &Connection, env: &mut SimEnv) -> Duration {
+        let longest = SYN_TIMES.last().copied().unwrap_or(Duration::ZERO);
+        if connection.is_outside {
             // External clients enforce their own timeouts.
             return longest;
-        };
-        let (first, most) = self.setup.connection_setup_timeouts(connection.client);
+        }
+        let (first, most) = env.setup.connection_setup_timeouts(connection.client);
         let peer = (connection.client, connection.server, connection.purpose);
-        let failures = self.network.setup_failures.get(&peer).copied().unwrap_or(0);
+        let failures = self.setup_failures.get(&peer).copied().unwrap_or(0);
         let usual = first.0.saturating_mul(1 << failures.min(16)).min(most.0);
         let odds = Odds::Range { low: usual - usual / 5, high: usual + usual / 5, quiet: usual };
-        let subject =
-            Subject::link(self.id(connection.client), self.id(connection.server), CONNECTING + connection.purpose.number());
-        Duration(self.choices.choose(ChoiceKind::Backoff, subject, odds)).min(most).min(longest)
+        let subject = Subject::link(env.id(connection.client), env.id(connection.server), CONNECTING + connection.purpose.number());
+        Duration(env.choices.choose(ChoiceKind::Backoff, subject, odds)).min(most).min(longest)
     }
 }

@@ -8,16 +8,17 @@
 
 use std::sync::Arc;
 
-use super::network::{Body, Connection, Flight};
-use super::process::{PendingInput, ProcessIndex};
+use super::network::{Body, Connection, Flight, Opener};
 use super::retransmission::Way;
-use super::world::{Turn, World};
+use super::{Admission, Inbound, Transport, Unfinished};
 use crate::choice::{ChoiceKind, Odds, Subject};
-use crate::context::{Effect, Input, Message, Outgoing, Payload, ReplyTo};
-use crate::event::{Acks, CloseReason, ConnectionNumber, CrashKind, DropReason, FaultIndex, NetworkFact, Purpose};
-use crate::ids::{ProcessId, Step};
+use crate::context::{Message, Outgoing, Payload, ReplyTo};
+use crate::event::{Acks, CloseReason, ConnectionNumber, CrashKind, DropReason, FaultIndex, MessageFacts, NetworkFact, Purpose};
+use crate::ids::{CorrelationId, ProcessId, Step};
 use crate::protocol::Request;
 use crate::scenario::MessageSpec;
+use crate::sim::env::SimEnv;
+use crate::sim::process::{Instance, ProcessIndex, Slots};
 use crate::time::{Duration, Instant, Trail};
 
 /// The `Subject` ID that identifies random choices about connection resets. This ID does not collide with any Kafka API key.
@@ -26,11 +27,6 @@ const RESET: u64 = 1_000;
 const COPY: u64 = 1 << 32;
 /// The maximum extra delay of a duplicate request, which equals `request.timeout.ms` in the `fast` profile.
 const LATE_COPY_MAX: Duration = Duration::from_secs(3);
-
-/// Returns whether a request expects a response. A produce request with acks=0 gets no response.
-pub(super) fn wants_answer(request: &Request) -> bool {
-    !matches!(request, Request::Produce(produce) if produce.acks == Acks::None)
-}
 
 impl Body {
     /// Returns the [`Subject`] that identifies the random choices made for this message.
@@ -42,15 +38,12 @@ impl Body {
         }
     }
 
-    /// Returns whether this message is a request that expects a response.
+    /// Returns whether this message is a request that expects a response. A produce request with acks=0 gets no response.
     pub(super) fn wants_answer(&self) -> bool {
-        match self {
-            Self::Request(_, request) => wants_answer(request),
-            Self::Response(..) | Self::Reset(_) => false,
-        }
+        self.is_request() && !matches!(self, Self::Request(_, Request::Produce(produce)) if produce.acks == Acks::None)
     }
 
-    pub(super) fn is_request(&self) -> bool {
+    pub fn is_request(&self) -> bool {
         matches!(self, Self::Request(..))
     }
 
@@ -64,106 +57,138 @@ impl Body {
     }
 }
 
-impl World {
-    /// Sends the messages and closes the connections that a process requested while handling an input.
-    pub(super) fn apply_effects(&mut self, from: ProcessIndex, mut effects: Vec<Effect>) {
-        for effect in effects.drain(..) {
-            match effect {
-                Effect::Send(outgoing) if self.network.answers.is_active() => self.send_with_answer_faults(from, outgoing),
-                Effect::Send(outgoing) => self.send(from, outgoing),
-                Effect::Close { server, purpose } => self.close(from, server, purpose),
-                Effect::Disconnect { reply_to } => self.disconnect(reply_to.connection, Step::NONE),
-                Effect::RefuseLogin { reply_to, cause } => self.refuse_connection(reply_to.connection, cause),
-                Effect::HandOver(reply) => self.outside.hand_over(self.slots[from].id, *reply),
-                // `World::end` terminates the process.
-                Effect::Halt { .. } | Effect::Exit => {}
-            }
-        }
-        self.events.reuse(effects);
-    }
-
-    /// Drops a message whose sender terminated before the message was sent.
-    pub(super) fn drop_unsent(&mut self, from: ProcessIndex, outgoing: &Outgoing) {
-        let Outgoing { sent, origin, to, .. } = *outgoing;
-        let fact = NetworkFact::MessageDropped { sent, to, why: DropReason::SenderDied, fault: None };
-        self.emit(self.id(from), Trail { cause: sent, origin }, fact);
-    }
-
-    /// Sends a message after applying any response faults. This method is used while response faults are active, and for responses
-    /// that are not produced by a state machine step.
-    pub(super) fn send_with_answer_faults(&mut self, from: ProcessIndex, outgoing: Outgoing) {
-        if let Some(unharmed) = self.harm_answer(from, outgoing) {
-            self.send(from, unharmed);
+impl Flight {
+    /// Emits an event about this message on behalf of its sender. A connection reset has no such events, because resets are not
+    /// sent by a state machine.
+    #[track_caller]
+    pub(super) fn report(&self, fact: NetworkFact, env: &mut SimEnv) {
+        if self.sent.some().is_some() {
+            env.emit(env.id(self.from), self.trail(), fact);
         }
     }
 
-    // This function is on the hot path, because every message in a run passes through it. The function is inlined because it is
-    // called from only one loop.
+    /// Emits the event for the delivery of this message, and returns the causes of the receiver's next events.
+    fn report_delivery(&self, env: &mut SimEnv) -> Trail {
+        let fact = NetworkFact::MessageDelivered { sent: self.sent, from: env.id(self.from), connection: self.connection };
+        Trail { cause: env.emit(env.id(self.to), self.trail(), fact), origin: self.origin }
+    }
+
+    pub(super) fn report_drop(&self, why: DropReason, fault: Option<FaultIndex>, env: &mut SimEnv) {
+        self.report(NetworkFact::MessageDropped { sent: self.sent, to: env.id(self.to), why, fault }, env);
+        env.add_impact(fault, |impact| impact.dropped += 1);
+    }
+}
+
+impl Transport {
+    /// Sends a message that a process has produced. If the message is a response, returns the requests on its connection that the
+    /// server may now read.
+    // Every message in a run passes through this function.
     #[inline(always)]
-    fn send(&mut self, from: ProcessIndex, outgoing: Outgoing) {
+    pub fn send(&mut self, from: ProcessIndex, mut outgoing: Outgoing, slots: &Slots, env: &mut SimEnv) -> Vec<Arc<Flight>> {
+        if self.answers.is_active() {
+            let Some(unharmed) = self.harm_answer(from, outgoing, env) else { return Vec::new() };
+            outgoing = unharmed;
+        }
         let Outgoing { sent, origin, to: receiver, payload } = outgoing;
-        let to = self.index_of(receiver);
+        let to = env.index_of(receiver);
         match payload {
             Payload::Request { purpose, correlation, request } => {
-                let connection = match self.network.route(from, to, purpose) {
-                    Some(connection) => connection,
-                    None => {
-                        let connection = self.network.open(from, to, self.slots[to].incarnation, purpose);
-                        let fact = NetworkFact::ConnectionOpened { server: receiver, purpose, connection };
-                        self.emit(self.id(from), Trail { cause: sent, origin }, fact);
-                        self.begin_connecting(connection);
-                        connection
-                    }
-                };
+                let connection = self.network.route(from, to, purpose).unwrap_or_else(|| {
+                    let opened = self.network.open(from, slots.instance(to), purpose, Opener::Process);
+                    self.begin_connecting(opened, Trail { cause: sent, origin }, slots, env)
+                });
                 let (body, sequence) = (Body::Request(correlation, request), self.network.next_launch());
-                self.launch(Flight { sent, origin, from, to, connection, purpose, body, sequence });
+                self.launch(Flight { sent, origin, from, to, connection, purpose, body, sequence }, env);
+                Vec::new()
             }
             Payload::Response { reply_to: ReplyTo { connection, purpose, correlation, .. }, response } => {
                 let (body, sequence) = (Body::Response(correlation, response), self.network.next_launch());
                 let flight = Flight { sent, origin, from, to, connection, purpose, body, sequence };
                 // The client may have closed the connection after sending the request, for example on a timeout.
-                if self.network.get(connection).is_some_and(|connection| connection.is_open) {
-                    self.launch(flight);
+                if self.is_open(connection) {
+                    self.launch(flight, env);
                 } else {
-                    self.drop_message(&flight, DropReason::Closed, None);
+                    flight.report_drop(DropReason::Closed, None, env);
                 }
-                // Queue the connection's next requests behind the inputs that the server has already read.
-                let next = self.network.next_requests(connection);
-                self.slots[from].inbox.extend(next.into_iter().map(PendingInput::Message));
+                self.network.next_requests(connection)
             }
         }
     }
 
-    fn close(&mut self, client: ProcessIndex, server: ProcessId, purpose: Purpose) {
-        let Some(connection) = self.network.route(client, self.index_of(server), purpose) else { return };
+    /// Opens a connection for an external client, which may have several connections to the same server.
+    pub fn connect_outside(&mut self, client: ProcessId, server: ProcessId, slots: &Slots, env: &mut SimEnv) -> ConnectionNumber {
+        let opened =
+            self.network.open(env.index_of(client), slots.instance(env.index_of(server)), Purpose::Client, Opener::Outside);
+        self.begin_connecting(opened, Trail::NONE, slots, env)
+    }
+
+    /// Sends a request on an external client's connection.
+    pub fn send_outside(&mut self, connection: ConnectionNumber, correlation: CorrelationId, request: Request, env: &mut SimEnv) {
+        let Some(&Connection { client: from, server: to, purpose, .. }) = self.network.get(connection) else { return };
+        let message = MessageFacts { correlation, ..request.facts() };
+        let sent = env.emit(env.id(from), Trail::NONE, NetworkFact::MessageSent { to: env.id(to), message });
+        let (body, sequence) = (Body::Request(correlation, request), self.network.next_launch());
+        self.launch(Flight { sent, origin: sent, from, to, connection, purpose, body, sequence }, env);
+    }
+
+    /// Closes a simulated client's connection to a server, if the client has one for this purpose.
+    pub fn close_route(&mut self, client: ProcessIndex, server: ProcessId, purpose: Purpose, env: &mut SimEnv) {
+        if let Some(connection) = self.network.route(client, env.index_of(server), purpose) {
+            self.close(connection, env);
+        }
+    }
+
+    /// Closes the client's end of a connection.
+    pub fn close(&mut self, connection: ConnectionNumber, env: &mut SimEnv) {
+        let Some(&Connection { client, server, purpose, .. }) = self.network.get(connection) else { return };
         if self.network.close(connection) {
-            let fact = NetworkFact::ConnectionClosed { server, purpose, connection, why: CloseReason::ByClient };
-            self.emit(self.id(client), Trail::NONE, fact);
-            self.leave_connection(connection, DropReason::Closed);
+            let fact = NetworkFact::ConnectionClosed { server: env.id(server), purpose, connection, why: CloseReason::ByClient };
+            env.emit(env.id(client), Trail::NONE, fact);
+            self.leave_connection(connection, DropReason::Closed, env);
         }
     }
 
     /// Cleans up after a client closes a connection or terminates. The client receives no more responses, but its in-flight
     /// requests may still arrive.
-    pub(super) fn leave_connection(&mut self, connection: ConnectionNumber, why: DropReason) {
-        self.discard_held(connection, Way::Responses, why);
-        self.stop_connecting(connection, why);
-        self.network.answers.forget_call(connection);
+    fn leave_connection(&mut self, connection: ConnectionNumber, why: DropReason, env: &mut SimEnv) {
+        self.discard_held(connection, Way::Responses, why, env);
+        self.stop_connecting(connection, why, env);
+        self.answers.forget_call(connection);
+    }
+
+    /// Drops the messages of a process that has terminated, and closes its connections.
+    pub fn end_process(&mut self, index: ProcessIndex, kind: CrashKind, (unsent, unread): Unfinished, env: &mut SimEnv) {
+        let late = self.answers.end_server(index, |number| self.network.get(number).is_none_or(|known| known.server == index));
+        // The trace already shows these messages as sent, so it must also show that they were dropped.
+        for Outgoing { sent, origin, to, .. } in unsent.into_iter().chain(late) {
+            let fact = NetworkFact::MessageDropped { sent, to, why: DropReason::SenderDied, fault: None };
+            env.emit(env.id(index), Trail { cause: sent, origin }, fact);
+        }
+        for flight in unread.into_iter().chain(self.network.take_unread(index, None)) {
+            flight.report_drop(DropReason::DeadPeer, None, env);
+        }
+        self.discard_held_of(index, kind, env);
+        self.setup_failures.retain(|(client, ..), _| *client != index);
+        // Close the process's own connections before sending resets. A server in combined mode connects to itself, and must not
+        // send itself a connection reset.
+        for connection in self.network.forget_client(index) {
+            self.leave_connection(connection, DropReason::DeadPeer, env);
+        }
+        self.reset_connections(index, kind, env);
     }
 
     /// Resets the connections to a server that has terminated.
-    pub(super) fn reset_connections(&mut self, server: ProcessIndex, kind: CrashKind) {
+    fn reset_connections(&mut self, server: ProcessIndex, kind: CrashKind, env: &mut SimEnv) {
         // The operating system immediately closes the sockets of a terminated process. After a power failure, nothing closes the
         // sockets, so clients notice only when their requests time out.
         if kind != CrashKind::Process {
             return;
         }
-        for number in self.network.connections_to(server) {
-            let Some(client) = self.network.get(number).map(|connection| connection.client) else { continue };
-            let subject = Subject::link(self.id(server), self.id(client), 0);
+        for Connection { number, client, .. } in self.network.connections_to(server) {
+            let subject = Subject::link(env.id(server), env.id(client), 0);
             // Only a pinned choice can suppress a reset, for example `pin = "reset b1->p1 = silence"`.
-            if self.choices.choose(ChoiceKind::Reset, subject, Odds::Chance { ppm: 1_000_000 }) == 1 {
-                self.reset(number, Step::NONE, CloseReason::Reset);
+            if env.choices.choose(ChoiceKind::Reset, subject, Odds::Chance { ppm: 1_000_000 }) == 1 {
+                self.reset(number, Step::NONE, CloseReason::Reset, env);
             } else if let Some(connection) = self.network.get_mut(number) {
                 connection.is_reset_suppressed = true;
             }
@@ -172,246 +197,196 @@ impl World {
 
     /// Closes a connection from the server side. The client finds out when the reset arrives, and any requests that reach the
     /// server in the meantime are dropped. `cause` is the event that explains the disconnect, if there is one.
-    pub(super) fn disconnect(&mut self, number: ConnectionNumber, cause: Step) {
-        self.close_by_server(number, cause, CloseReason::Reset);
-    }
-
-    pub(super) fn close_by_server(&mut self, number: ConnectionNumber, cause: Step, why: CloseReason) {
-        self.reset(number, cause, why);
+    pub fn close_by_server(&mut self, number: ConnectionNumber, cause: Step, why: CloseReason, env: &mut SimEnv) {
+        self.reset(number, cause, why, env);
         if let Some(connection) = self.network.get_mut(number) {
             connection.is_closed_by_server = true;
             let server = connection.server;
             for flight in self.network.take_unread(server, Some(number)) {
-                self.drop_message(&flight, DropReason::Closed, None);
+                flight.report_drop(DropReason::Closed, None, env);
             }
         }
     }
 
     /// Sends a connection reset to the client.
-    fn reset(&mut self, number: ConnectionNumber, cause: Step, why: CloseReason) {
-        let Some(connection) = self.network.get(number) else { return };
-        if !connection.is_open || connection.is_reset_suppressed {
-            return;
+    fn reset(&mut self, number: ConnectionNumber, cause: Step, why: CloseReason, env: &mut SimEnv) {
+        if let Some(&connection) = self.network.get(number).filter(|known| known.is_open && !known.is_reset_suppressed) {
+            let reset = self.network.reset(connection, cause, why);
+            self.launch(reset, env);
         }
-        let (from, to, purpose) = (connection.server, connection.client, connection.purpose);
-        let (body, sequence) = (Body::Reset(why), self.network.next_launch());
-        self.launch(Flight { sent: Step::NONE, origin: cause, from, to, connection: number, purpose, body, sequence });
     }
 
     /// Puts a message on the network and applies any link faults.
-    pub(super) fn launch(&mut self, flight: Flight) {
+    fn launch(&mut self, flight: Flight, env: &mut SimEnv) {
         // Choose the latency first, even if the message will be lost. Choosing the latency assigns the message a sequence number on
         // its link. The random choices for loss, delay and duplication reuse that number. As a result, a fault does not change the
         // random choices for later messages.
-        let subject = flight.body.subject(self.id(flight.from), self.id(flight.to));
-        let law = self.setup.latency(flight.from, flight.to);
-        let (latency, nth) = self.choices.choose_counted(ChoiceKind::Latency, subject, law);
+        let subject = flight.body.subject(env.id(flight.from), env.id(flight.to));
+        let law = env.setup.latencies.between(flight.from, flight.to);
+        let (latency, nth) = env.choices.choose_counted(ChoiceKind::Latency, subject, law);
+        // Counting the message as in flight keeps its connection from being removed.
+        self.network.get_mut(flight.connection).into_iter().for_each(|connection| connection.in_flight += 1);
         // Wrap the message in an `Arc`, because it is large and would otherwise be copied on every call.
-        let Some(flight) = self.wait_for_connection(Arc::new(flight)) else { return };
-        let cut = self.network.faults.cut(flight.from, flight.to);
-        let faults = self.network.faults.for_message(flight.from, flight.to, flight.body.kind());
+        let Some(flight) = self.wait_for_connection(Arc::new(flight), env) else { return };
+        let cut = self.links.cut(flight.from, flight.to);
+        let faults = self.links.for_message(flight.from, flight.to, flight.body.kind());
         // Evaluate the random choice for message loss even if no fault is active, because a pinned choice can drop any message.
         let loss = Odds::Chance { ppm: faults.loss.map_or(0, |(_, ppm)| ppm) };
-        let is_lost = cut.is_none() && self.choices.choose_nth(ChoiceKind::Loss, subject, nth, loss) == 1;
+        let is_lost = cut.is_none() && env.choices.choose_nth(ChoiceKind::Loss, subject, nth, loss) == 1;
         if self.is_held_up(&flight) {
-            self.count_in_flight(&flight);
-            return self.wait_behind(&flight, cut.is_none() && !is_lost);
+            return self.wait_behind(flight, cut.is_none() && !is_lost, env);
         }
         if cut.is_some() || is_lost {
-            let (why, fault) =
+            let obstacle =
                 if cut.is_some() { (DropReason::Cut, cut) } else { (DropReason::Loss, faults.loss.map(|(fault, _)| fault)) };
             // Messages already in flight still arrive, because they were sent before the lost message.
             let way = Way::of(&flight.body);
             let passes_until = self.network.get_mut(flight.connection).map_or(Instant::ZERO, |known| *known.last_arrival(way));
-            self.count_in_flight(&flight);
-            return self.lose(flight, why, fault, passes_until);
+            return self.lose(flight, obstacle, passes_until, env);
         }
-        if let Some(fault) = self.network.faults.cut(flight.to, flight.from) {
-            self.miss_acknowledgement(&flight, fault);
+        if let Some(fault) = self.links.cut(flight.to, flight.from) {
+            // The message cannot be acknowledged, because the reverse direction is blocked.
+            self.recover(&flight, (DropReason::Cut, Some(fault)), env);
         }
-        let pinned = self.choices.pinned(ChoiceKind::Delay, subject, nth).map(|us| (None, Duration(us)));
+        let pinned = env.choices.pinned(ChoiceKind::Delay, subject, nth).map(|us| (None, Duration(us)));
         let delay = match faults.delay {
             Some((fault, by)) if pinned.is_none() => {
                 let odds = Odds::Range { low: 0, high: faults.jitter.0, quiet: faults.jitter.0 / 2 };
-                let more = self.choices.choose_nth(ChoiceKind::Delay, subject, nth, odds);
+                let more = env.choices.choose_nth(ChoiceKind::Delay, subject, nth, odds);
                 Some((Some(fault), by.plus(Duration(more))))
             }
             _ => pinned,
         };
         if let Some((fault, by)) = delay {
-            self.delay(&flight, fault, by);
+            flight.report(NetworkFact::MessageDelayed { sent: flight.sent, by_us: by.0, fault }, env);
+            env.add_impact(fault, |impact| impact.delayed += 1);
         }
         let travel_time = Duration(latency).plus(delay.map_or(Duration::ZERO, |(_, by)| by));
         let repeat = Odds::Chance { ppm: faults.duplicate.map_or(0, |(_, ppm)| ppm) };
         // TCP never delivers the same bytes twice, so a duplicate is modeled as a request that was resent on another connection.
-        let is_repeated = flight.body.is_request() && self.choices.choose_nth(ChoiceKind::Duplicate, subject, nth, repeat) == 1;
+        let is_repeated = flight.body.is_request() && env.choices.choose_nth(ChoiceKind::Duplicate, subject, nth, repeat) == 1;
         if is_repeated {
-            let later = self.choices.choose_nth(ChoiceKind::Latency, subject.about(subject.what + COPY), nth, law);
+            let later = env.choices.choose_nth(ChoiceKind::Latency, subject.about(subject.what + COPY), nth, law);
             // One in four duplicate requests is delayed by up to a full request timeout, as if it were stuck in a queue.
             let wait = Odds::Range { low: 0, high: LATE_COPY_MAX.0, quiet: 0 };
-            let wait = self.choices.choose_nth(ChoiceKind::Latency, subject.about(subject.what + 2 * COPY), nth, wait);
+            let wait = env.choices.choose_nth(ChoiceKind::Latency, subject.about(subject.what + 2 * COPY), nth, wait);
             // As in real Kafka, a late offset commit would rewind the consumer group. If transactions do not have separate producer
             // epochs, a late transaction marker would also end the next transaction.
-            let may_wait = self.setup.has_transaction_epochs && !matches!(flight.body, Body::Request(_, Request::OffsetCommit(_)));
+            let may_wait = env.setup.has_transaction_epochs && !matches!(flight.body, Body::Request(_, Request::OffsetCommit(_)));
             let later = if wait.is_multiple_of(4) && may_wait { later + wait } else { later };
-            self.repeat(&flight, travel_time.plus(Duration(later)), faults.duplicate.map(|(fault, _)| fault));
+            self.repeat(&flight, travel_time.plus(Duration(later)), faults.duplicate.map(|(fault, _)| fault), env);
         }
-        self.enqueue(flight, travel_time);
-    }
-
-    fn enqueue(&mut self, flight: Arc<Flight>, travel_time: Duration) {
-        self.count_in_flight(&flight);
-        self.schedule(flight, travel_time);
-    }
-
-    /// Counts the message as in flight, which keeps its connection from being removed.
-    fn count_in_flight(&mut self, flight: &Flight) {
-        if let Some(connection) = self.network.get_mut(flight.connection) {
-            connection.in_flight += 1;
-        }
+        self.schedule(flight, travel_time, env);
     }
 
     /// Schedules a message to arrive after all earlier messages on its connection, and returns the arrival time.
-    pub(super) fn schedule(&mut self, flight: Arc<Flight>, travel_time: Duration) -> Instant {
-        let earliest = self.now.plus(travel_time);
+    pub(super) fn schedule(&mut self, flight: Arc<Flight>, travel_time: Duration, env: &mut SimEnv) -> Instant {
+        let earliest = env.now.plus(travel_time);
         let Some(connection) = self.network.get_mut(flight.connection) else { return earliest };
         let last_arrival = connection.last_arrival(Way::of(&flight.body));
         // A connection preserves message order regardless of the randomly chosen latencies.
         let arrival = earliest.max(last_arrival.plus(Duration(1)));
         *last_arrival = arrival;
-        self.queue.push_message(arrival, flight);
+        env.queue.push_message(arrival, flight);
         arrival
     }
 
-    fn delay(&mut self, flight: &Flight, fault: Option<FaultIndex>, by: Duration) {
-        if flight.sent.some().is_some() {
-            let fact = NetworkFact::MessageDelayed { sent: flight.sent, by_us: by.0, fault };
-            self.emit(self.id(flight.from), Trail { cause: flight.sent, origin: flight.origin }, fact);
-        }
-        self.faults.add_impact(fault, |impact| impact.delayed += 1);
-    }
-
-    fn repeat(&mut self, flight: &Flight, travel_time: Duration, fault: Option<FaultIndex>) {
-        let Some(connection) = self.network.open_for_copy(flight.connection) else { return };
-        let fact = NetworkFact::MessageDuplicated { sent: flight.sent, to: self.id(flight.to), connection };
-        self.emit(self.id(flight.from), Trail { cause: flight.sent, origin: flight.origin }, fact);
-        self.faults.add_impact(fault, |impact| impact.duplicated += 1);
+    fn repeat(&mut self, flight: &Flight, travel_time: Duration, fault: Option<FaultIndex>, env: &mut SimEnv) {
+        let Some(&Connection { server_incarnation: incarnation, purpose, .. }) = self.network.get(flight.connection) else {
+            return;
+        };
+        let connection =
+            self.network.open(flight.from, Instance { index: flight.to, incarnation }, purpose, Opener::Duplicate).number;
+        flight.report(NetworkFact::MessageDuplicated { sent: flight.sent, to: env.id(flight.to), connection }, env);
+        env.add_impact(fault, |impact| impact.duplicated += 1);
         let sequence = self.network.next_launch();
-        self.enqueue(Arc::new(Flight { connection, sequence, ..flight.clone() }), travel_time);
+        self.schedule(Arc::new(Flight { connection, sequence, ..flight.clone() }), travel_time, env);
     }
 
-    /// Handles a message's arrival at its destination. If the receiver is idle, returns the [`Turn`] in which it processes the
-    /// message.
-    pub(super) fn arrive(&mut self, flight: Arc<Flight>) -> Option<Turn> {
+    /// Handles a message's arrival at its destination. Returns the message if its receiver can read it now.
+    pub fn arrive(&mut self, flight: Arc<Flight>, slots: &Slots, env: &mut SimEnv) -> Option<Inbound> {
         // Copy the connection state first, because the `landed` method removes a closed connection when its last message arrives.
         let connection = *self.network.get(flight.connection)?;
-        if self.is_ahead(&flight) {
-            let is_cut = self.network.faults.cut(flight.from, flight.to).is_some();
-            self.wait_behind(&flight, !is_cut);
+        let cut = self.links.cut(flight.from, flight.to);
+        if self.is_ahead(&flight, env) {
+            self.wait_behind(flight, cut.is_none(), env);
             return None;
         }
-        if let Some(fault) = self.network.faults.cut(flight.from, flight.to) {
-            self.lose(flight, DropReason::Cut, Some(fault), self.now);
+        if cut.is_some() || (flight.body.is_request() && slots[flight.to].is_silent()) {
+            self.lose(flight, (if cut.is_some() { DropReason::Cut } else { DropReason::DeadPeer }, cut), env.now, env);
             return None;
         }
-        if flight.body.is_request() && self.is_silent(flight.to) {
-            self.lose(flight, DropReason::DeadPeer, None, self.now);
-            return None;
-        }
-        let to = flight.to;
-        if flight.body.is_request() {
-            let flight = self.take_request(flight, &connection)?;
-            return self.deliver(to, PendingInput::Message(flight));
-        }
-        self.network.landed(flight.connection);
-        if !connection.is_open {
-            let why = if self.slots[to].is_up { DropReason::Closed } else { DropReason::DeadPeer };
-            self.drop_message(&flight, why, None);
-            return None;
-        }
-        if connection.is_outside {
-            self.leave(flight);
-            return None;
-        }
-        // A stalled disk does not stop a broker from handling heartbeat responses, because Kafka handles them on a separate thread.
-        if flight.purpose == Purpose::Heartbeat && self.slots[to].can_heartbeat() {
-            let (input, trail) = self.receive(flight)?;
-            let Input::Message(message) = input else { return None };
-            return Some(self.heartbeat_turn(to, Some(message), trail));
-        }
-        self.deliver(to, PendingInput::Message(flight))
-    }
-
-    /// Handles a request's arrival at its server. Returns the request if the server can read it now.
-    fn take_request(&mut self, flight: Arc<Flight>, connection: &Connection) -> Option<Arc<Flight>> {
-        let (number, receiver) = (flight.connection, &self.slots[flight.to]);
-        let is_known = receiver.is_up && receiver.incarnation == connection.server_incarnation;
-        if is_known && !connection.is_closed_by_server {
+        let (number, receiver, is_request) = (connection.number, &slots[flight.to], flight.body.is_request());
+        let is_known = receiver.is_up && (!is_request || receiver.incarnation == connection.server_incarnation);
+        if is_request && is_known && !connection.is_closed_by_server {
             // Call `admit` before `landed`, because `landed` removes the connection if it is closed and has no pending requests.
             let admitted = self.network.admit(flight);
             self.network.landed(number);
-            return admitted;
+            return admitted.map(Inbound::Process);
         }
         self.network.landed(number);
-        if is_known {
-            self.drop_message(&flight, DropReason::Closed, None);
-        } else {
-            self.drop_message(&flight, DropReason::DeadPeer, None);
-            // The operating system responds to traffic for an unknown socket with a reset, even if the server process is down.
-            self.reset(number, Step::NONE, CloseReason::Reset);
-        }
-        None
-    }
-
-    /// Converts a delivered message into a state machine input, along with the events that caused the input. Returns `None` if the
-    /// client closed the connection while the message was waiting, or if a response fault rejects the request.
-    pub(super) fn receive(&mut self, flight: Arc<Flight>) -> Option<(Input, Trail)> {
-        let receiver = self.id(flight.to);
-        let from = self.id(flight.from);
-        if !flight.body.is_request() && !self.network.get(flight.connection).is_some_and(|connection| connection.is_open) {
-            self.drop_message(&flight, DropReason::Closed, None);
+        if is_request || !connection.is_open {
+            flight.report_drop(if is_known { DropReason::Closed } else { DropReason::DeadPeer }, None, env);
+            if is_request && !is_known {
+                // The operating system responds to traffic for an unknown socket with a reset, even if the server process is down.
+                self.reset(number, Step::NONE, CloseReason::Reset, env);
+            }
             return None;
         }
-        let Flight { sent, origin, to, connection, purpose, .. } = *flight;
+        Some(connection.to_client(flight))
+    }
+
+    /// Called when a server takes a request from its inbox. The handshake and the response faults decide whether the request reaches
+    /// the server's state machine.
+    #[inline]
+    pub fn read_request(&mut self, flight: Arc<Flight>, slots: &Slots, env: &mut SimEnv) -> Admission {
+        let peer = if self.handshakes.is_some() { self.shake_hands(&flight, slots, env) } else { Ok(None) };
+        let Ok(peer) = peer else { return Admission::Unauthenticated };
+        let trail = flight.report_delivery(env);
+        if self.answers.is_active()
+            && let Some(rejection) = self.reject(&flight, trail.cause, slots, env)
+        {
+            // The server has not seen the credentials, so they are sent with the next request instead.
+            return Admission::Rejected(rejection);
+        }
+        let Flight { sent, from, connection, purpose, body, .. } = Arc::unwrap_or_clone(flight);
+        let Body::Request(correlation, request) = body else { unreachable!("responses and resets go to `read_response`") };
+        let reply_to = ReplyTo { client: env.id(from), connection, purpose, correlation, origin: sent };
+        if let (Some(handshakes), Some(peer)) = (&mut self.handshakes, &peer) {
+            handshakes.note_login(connection, peer);
+        }
+        Admission::Accepted(Message::Request { from: reply_to.client, reply_to, request }, trail, peer)
+    }
+
+    /// Called when a client takes a response or a reset from its inbox. Returns the message and the events that caused it, or `None`
+    /// if the client closed the connection while the message was waiting.
+    #[inline]
+    pub fn read_response(&mut self, flight: Arc<Flight>, env: &mut SimEnv) -> Option<(Message, Trail)> {
+        let Flight { origin, to, connection, purpose, .. } = *flight;
+        let from = env.id(flight.from);
+        if !self.is_open(connection) {
+            flight.report_drop(DropReason::Closed, None, env);
+            return None;
+        }
         if let Body::Reset(why) = flight.body {
             // Close the connection only when the client processes the reset. Until then, the client keeps sending requests on the
             // connection, and those requests are lost.
             self.network.close(connection);
             // The server has closed the connection or terminated, so no pending request can be delivered.
-            self.discard_held(connection, Way::Requests, DropReason::Closed);
-            self.leave_connection(connection, DropReason::Closed);
+            self.discard_held(connection, Way::Requests, DropReason::Closed, env);
+            self.leave_connection(connection, DropReason::Closed, env);
             let fact = NetworkFact::ConnectionClosed { server: from, purpose, connection, why };
-            let closed = self.emit(receiver, Trail { cause: origin, ..Trail::NONE }, fact);
+            let closed = env.emit(env.id(to), Trail { cause: origin, ..Trail::NONE }, fact);
             let message = match why {
                 CloseReason::SetupTimedOut | CloseReason::Refused => Message::Unconnected { from, purpose },
                 CloseReason::ByClient | CloseReason::Reset => Message::Disconnected { from, purpose },
             };
-            let input = Input::Message(message);
-            return Some((input, Trail { cause: closed, origin: Step::NONE }));
+            return Some((message, Trail { cause: closed, origin: Step::NONE }));
         }
-        let fact = NetworkFact::MessageDelivered { sent, from, connection };
-        let cause = self.emit(receiver, Trail { cause: sent, origin }, fact);
-        let message = match Arc::unwrap_or_clone(flight).body {
-            Body::Request(correlation, request) => {
-                let reply_to = ReplyTo { client: from, connection, purpose, correlation, origin: sent };
-                if self.network.answers.is_active() && self.refuses(to, &request, reply_to, cause) {
-                    return None;
-                }
-                Message::Request { from, reply_to, request }
-            }
-            Body::Response(correlation, response) => Message::Response { from, purpose, correlation, response },
-            Body::Reset(_) => Message::Disconnected { from, purpose },
+        let trail = flight.report_delivery(env);
+        let Body::Response(correlation, response) = Arc::unwrap_or_clone(flight).body else {
+            unreachable!("requests go to `read_request`")
         };
-        Some((Input::Message(message), Trail { cause, origin }))
-    }
-
-    /// Records that a message was dropped. No event is emitted for a dropped connection reset, because resets are not sent by a
-    /// state machine.
-    pub(super) fn drop_message(&mut self, flight: &Flight, why: DropReason, fault: Option<FaultIndex>) {
-        if flight.sent.some().is_some() {
-            let fact = NetworkFact::MessageDropped { sent: flight.sent, to: self.id(flight.to), why, fault };
-            self.emit(self.id(flight.from), Trail { cause: flight.sent, origin: flight.origin }, fact);
-        }
-        self.faults.add_impact(fault, |impact| impact.dropped += 1);
+        Some((Message::Response { from, purpose, correlation, response }, trail))
     }
 }

@@ -15,13 +15,10 @@
 
 use std::sync::Arc;
 
-use super::faults::FaultTask;
-use super::inputs::WorldInput;
+use super::Transport;
 use super::network::Flight;
-use super::process::ProcessIndex;
 use super::retransmission::Way;
 use super::tokens::UserToken;
-use super::world::World;
 use crate::context::Command;
 use crate::controller::records::MetadataRecord;
 use crate::event::{CloseReason, ConnectionNumber, DropReason, FaultIndex, NetworkFact, WorldFact};
@@ -29,6 +26,9 @@ use crate::ids::{ProcessId, Step};
 use crate::protocol::{AlterUserScramCredentialsRequest, CreateAclsRequest, CredentialChange, DeleteAclsRequest};
 use crate::scenario::{Holder, Scenario, Security, SecurityFault, Validity};
 use crate::security::{ANONYMOUS, AclFilter, Identity, Login, Peer, ScramMechanism, Secret};
+use crate::sim::env::SimEnv;
+use crate::sim::faults::FaultTask;
+use crate::sim::process::{ProcessIndex, Slots};
 use crate::time::{Duration, Instant, Timestamp, Trail};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -37,7 +37,7 @@ const SESSIONS_KEPT: usize = 256;
 
 /// The authentication state of a simulation. Most simulations do not enable security.
 #[derive(Clone, Debug)]
-pub(super) struct Handshakes {
+pub(in crate::sim) struct Handshakes {
     spec: Arc<Security>,
     /// The reading of the operator's wall clock at the start of the run, in microseconds after [`Timestamp::RUN_START`].
     /// Certificate validity periods are relative to this time.
@@ -45,8 +45,8 @@ pub(super) struct Handshakes {
     certificates: SortedMap<Holder, Validity>,
     /// The password that clients currently send, for each user whose password has changed.
     passwords: SortedMap<String, Secret>,
-    pub(super) tokens: Vec<UserToken>,
-    sessions: SortedMap<ConnectionNumber, Session>,
+    tokens: Vec<UserToken>,
+    sessions: SortedMap<ConnectionNumber, AuthSession>,
     sweep_at: usize,
     /// The pairs of processes for which certificate validation has failed since their last successful connection. In each pair, the
     /// first process rejected the certificate of the second.
@@ -54,7 +54,7 @@ pub(super) struct Handshakes {
 }
 
 #[derive(Clone, Debug)]
-struct Session {
+struct AuthSession {
     /// The client's identity, or `None` for a server or the operator.
     peer: Option<Arc<Peer>>,
     /// The time at which a simulated client must reauthenticate.
@@ -65,11 +65,8 @@ struct Session {
     is_stale: bool,
 }
 
-/// Indicates that the server did not read a request because the connection failed authentication.
-pub(super) struct Refused;
-
 /// Returns the credential and ACL records that bootstrap a scenario's metadata log.
-pub(super) fn first_records(security: &Security) -> Vec<MetadataRecord> {
+pub(in crate::sim) fn first_records(security: &Security) -> Vec<MetadataRecord> {
     let with_password = security.users.iter().filter(|user| user.can_log_in());
     let passwords = with_password.flat_map(|user| CredentialChange::all(&user.name, Some(Secret::FIRST)));
     let acls = security.users.iter().flat_map(|user| &user.acls).map(|acl| MetadataRecord::Acl(Arc::new(acl.clone()), true));
@@ -77,7 +74,9 @@ pub(super) fn first_records(security: &Security) -> Vec<MetadataRecord> {
 }
 
 impl Handshakes {
-    pub(super) fn of(scenario: &Scenario, seed: u64) -> Option<Box<Self>> {
+    /// Returns the initial authentication state, or `None` if the scenario does not enable security. Schedules the expiry of each
+    /// certificate and the first change of each token.
+    pub(super) fn new(scenario: &Scenario, seed: u64, env: &mut SimEnv) -> Option<Box<Self>> {
         let cluster = &scenario.cluster;
         let has_authorizer = cluster.config.has_authorizer() || cluster.servers.iter().any(|server| server.config.has_authorizer());
         if !has_authorizer
@@ -86,13 +85,16 @@ impl Handshakes {
         {
             return None;
         }
+        for (number, (_, validity)) in (0..).zip(&scenario.security.certificates) {
+            env.schedule_fault(Instant(u64::try_from(validity.until_us).unwrap_or(0)), FaultTask::Expire(number));
+        }
         let operator = scenario.clocks.iter().rfind(|clock| clock.process == scenario.admin.process);
         Some(Box::new(Self {
             spec: Arc::new(scenario.security.clone()),
             start_us: operator.map_or(0, |clock| clock.offset_us),
             certificates: scenario.security.certificates.iter().cloned().collect(),
             passwords: SortedMap::new(),
-            tokens: scenario.tokens(seed).into_iter().map(UserToken::new).collect(),
+            tokens: (0..).zip(scenario.tokens(seed)).map(|(number, spec)| UserToken::issue(number, spec, env)).collect(),
             sessions: SortedMap::new(),
             sweep_at: SESSIONS_KEPT,
             refusals: SortedSet::new(),
@@ -110,11 +112,23 @@ impl Handshakes {
         }
     }
 
+    pub fn security(&self) -> &Security {
+        &self.spec
+    }
+
+    pub fn validity_of(&self, holder: &Holder) -> Option<(Timestamp, Timestamp)> {
+        self.certificates.get(holder).map(|validity| (self.dated(validity.from_us), self.dated(validity.until_us)))
+    }
+
+    pub fn token_of(&self, user: &str) -> Option<(Instant, Instant)> {
+        self.tokens.iter().find(|token| token.is_for(user)).map(UserToken::validity)
+    }
+
     fn dated(&self, since_start_us: i64) -> Timestamp {
         Timestamp(Timestamp::RUN_START.0.saturating_add(self.start_us.saturating_add(since_start_us).div_euclid(1_000)))
     }
 
-    fn password_of(&self, user: &str) -> Secret {
+    pub fn password_of(&self, user: &str) -> Secret {
         self.passwords.get(user).copied().unwrap_or(Secret::FIRST)
     }
 
@@ -128,83 +142,98 @@ impl Handshakes {
         };
         Peer { identity: Arc::new(Identity::of_user(user.map_or(ANONYMOUS, String::as_str), name)), login: Some(login) }
     }
-}
-
-fn secret_of(fault: FaultIndex) -> Secret {
-    Secret(Secret::FIRST.0 + 1 + u32::from(fault.0))
-}
-
-impl World {
-    /// Schedules an event for the expiry of each certificate.
-    pub(super) fn schedule_expiries(&mut self) {
-        let Some(spec) = self.handshakes.as_ref().map(|handshakes| Arc::clone(&handshakes.spec)) else { return };
-        for (number, (_, validity)) in (0..).zip(&spec.certificates) {
-            let at = Instant(u64::try_from(validity.until_us).unwrap_or(0));
-            self.schedule_fault(at, FaultTask::Expire(number));
-        }
-    }
-
-    pub(super) fn expire_certificate(&mut self, number: u32) {
-        let Some(handshakes) = &self.handshakes else { return };
-        let Some((holder, validity)) = handshakes.spec.certificates.get(number as usize) else { return };
-        // Skip the event if the certificate has been renewed.
-        if handshakes.certificates.get(holder) == Some(validity) {
-            let process = if let Holder::Server(server) = holder { *server } else { ProcessId::World };
-            let fact = WorldFact::CertificateExpired { holder: Arc::new(holder.to_string()) };
-            self.emit(process, Trail::NONE, fact);
-        }
-    }
-
-    /// Performs the handshake before a server reads a request. Returns the client's identity if the server must authenticate or
-    /// authorize the client.
-    pub(super) fn shake_hands(&mut self, flight: &Flight) -> Result<Option<Arc<Peer>>, Refused> {
-        let Some(handshakes) = &self.handshakes else { return Ok(None) };
-        let known = handshakes.sessions.get(&flight.connection);
-        if let Some(session) = known.filter(|session| !session.is_refused && session.ends.is_none_or(|ends| self.now < ends)) {
-            return Ok(session.peer.clone());
-        }
-        let (is_new, was_refused) = (known.is_none(), known.is_some_and(|session| session.is_refused));
-        let refusal = if is_new { self.judge_certificates(flight) } else { None };
-        if let Some(cause) = refusal {
-            self.refuse_connection(flight.connection, cause);
-        }
-        if was_refused || refusal.is_some() {
-            self.drop_message(flight, DropReason::Closed, None);
-            return Err(Refused);
-        }
-        let client = self.id(flight.from);
-        let is_judged = matches!(client, ProcessId::Client(_)) && flight.from != self.setup.admin();
-        let mut peer =
-            self.handshakes.as_ref().filter(|_| is_judged).map(|all| all.login_of(client, self.setup.name_at(flight.from)));
-        let token_lasts = peer.as_mut().and_then(|peer| self.present_token(peer, flight.to));
-        let uses_sasl = peer.as_ref().is_some_and(|peer| matches!(peer.login, Some(Login::Password(..) | Login::Token)));
-        let max_reauth = self.setup.server_config(flight.to).map(|config| config.max_reauth);
-        let lasts = max_reauth.filter(|lasts| uses_sasl && *lasts > Duration::ZERO).into_iter().chain(token_lasts).min();
-        let peer = peer.map(Arc::new);
-        self.begin_session(flight.connection, peer.clone(), lasts.map(|lasts| self.now.plus(lasts)));
-        Ok(peer)
-    }
 
     /// Replaces a client's password with the current token, if its user has tokens. Returns the token's remaining lifetime by the
-    /// server's clock.
-    fn present_token(&self, peer: &mut Peer, server: ProcessIndex) -> Option<Duration> {
-        let (all, (issued, expires)) = (self.handshakes.as_ref()?, self.token_of(peer.identity.user())?);
-        let [issued, expires] = [issued, expires].map(|at| all.dated(i64::try_from(at.0).unwrap_or(i64::MAX)));
-        let now = self.slots[server].clock.wall(self.now);
+    /// server's clock, which reads `now`.
+    fn present_token(&self, peer: &mut Peer, now: Timestamp) -> Option<Duration> {
+        let (issued, expires) = self.token_of(peer.identity.user())?;
+        let [issued, expires] = [issued, expires].map(|at| self.dated(i64::try_from(at.0).unwrap_or(i64::MAX)));
         peer.login = Some(Login::of_token(Some(issued), expires, now));
         Some(Duration::from_millis(u64::try_from(expires.0.saturating_sub(now.0)).unwrap_or(0)))
     }
 
     /// Marks a connection's credentials as received by the server, so that later requests omit them.
     pub(super) fn note_login(&mut self, connection: ConnectionNumber, peer: &Peer) {
-        if let Some(session) =
-            self.handshakes.as_mut().and_then(|all| all.sessions.get_mut(&connection)).filter(|_| peer.login.is_some())
-        {
+        if let Some(session) = self.sessions.get_mut(&connection).filter(|_| peer.login.is_some()) {
             session.peer = Some(Arc::new(Peer { identity: Arc::clone(&peer.identity), login: None }));
         }
     }
 
-    fn begin_session(&mut self, connection: ConnectionNumber, peer: Option<Arc<Peer>>, ends: Option<Instant>) {
+    /// Validates the certificates on both sides of a connection. If a certificate is rejected, returns the step of the event that
+    /// reports the rejection.
+    fn validate_certificates(&mut self, flight: &Flight, slots: &Slots, env: &mut SimEnv) -> Option<Step> {
+        // The server presents its certificate first.
+        for (validator, presenter) in [(flight.from, flight.to), (flight.to, flight.from)] {
+            let holder = self.holder_of(env.id(presenter));
+            let Some(((from, until), holder)) = holder.and_then(|holder| Some((self.validity_of(&holder)?, holder))) else {
+                continue;
+            };
+            let now = slots[validator].clock.wall(env.now);
+            if (from..=until).contains(&now) {
+                continue;
+            }
+            let off_ms = now.0.saturating_sub(if now < from { from.0 } else { until.0 });
+            let is_repeated = !self.refusals.insert((validator, presenter));
+            let fact = NetworkFact::CertificateRefused {
+                peer: env.id(presenter),
+                holder: Arc::new(holder.to_string()),
+                off_ms,
+                is_repeated,
+            };
+            return Some(env.emit(env.id(validator), flight.trail(), fact));
+        }
+        let pair = [(flight.from, flight.to), (flight.to, flight.from)];
+        self.refusals.retain(|refusal| !pair.contains(refusal));
+        None
+    }
+}
+
+fn secret_of(fault: FaultIndex) -> Secret {
+    Secret(Secret::FIRST.0 + 1 + u32::from(fault.0))
+}
+
+impl Transport {
+    pub fn expire_certificate(&mut self, number: u32, env: &mut SimEnv) {
+        let Some(handshakes) = &self.handshakes else { return };
+        let Some((holder, validity)) = handshakes.spec.certificates.get(number as usize) else { return };
+        // Skip the event if the certificate has been renewed.
+        if handshakes.certificates.get(holder) == Some(validity) {
+            let process = if let Holder::Server(server) = holder { *server } else { ProcessId::World };
+            let fact = WorldFact::CertificateExpired { holder: Arc::new(holder.to_string()) };
+            env.emit(process, Trail::NONE, fact);
+        }
+    }
+
+    /// Performs the handshake before a server reads a request. Returns the client's identity if the server must authenticate or
+    /// authorize the client. If authentication fails, drops the request and returns an error.
+    #[inline(never)]
+    pub(super) fn shake_hands(&mut self, flight: &Flight, slots: &Slots, env: &mut SimEnv) -> Result<Option<Arc<Peer>>, ()> {
+        let Some(handshakes) = &mut self.handshakes else { return Ok(None) };
+        let known = handshakes.sessions.get(&flight.connection);
+        if let Some(session) = known.filter(|session| !session.is_refused && session.ends.is_none_or(|ends| env.now < ends)) {
+            return Ok(session.peer.clone());
+        }
+        let (is_new, was_refused) = (known.is_none(), known.is_some_and(|session| session.is_refused));
+        let refusal = if is_new { handshakes.validate_certificates(flight, slots, env) } else { None };
+        if was_refused || refusal.is_some() {
+            refusal.into_iter().for_each(|cause| self.refuse_connection(flight.connection, cause, env));
+            flight.report_drop(DropReason::Closed, None, env);
+            return Err(());
+        }
+        let client = env.id(flight.from);
+        let needs_login = matches!(client, ProcessId::Client(_)) && flight.from != env.setup.admin();
+        let mut peer = needs_login.then(|| handshakes.login_of(client, env.setup.name_at(flight.from)));
+        let token_lasts = peer.as_mut().and_then(|peer| handshakes.present_token(peer, slots[flight.to].clock.wall(env.now)));
+        let uses_sasl = peer.as_ref().is_some_and(|peer| matches!(peer.login, Some(Login::Password(..) | Login::Token)));
+        let max_reauth = env.setup.server_config(flight.to).map(|config| config.max_reauth);
+        let lasts = max_reauth.filter(|lasts| uses_sasl && *lasts > Duration::ZERO).into_iter().chain(token_lasts).min();
+        let peer = peer.map(Arc::new);
+        self.begin_session(flight.connection, peer.clone(), lasts.map(|lasts| env.now.plus(lasts)));
+        Ok(peer)
+    }
+
+    /// Stores the identity of a connection's client, and the time at which the client must reauthenticate.
+    pub fn begin_session(&mut self, connection: ConnectionNumber, peer: Option<Arc<Peer>>, ends: Option<Instant>) {
         let Some(all) = &mut self.handshakes else { return };
         if all.sessions.len() >= all.sweep_at {
             all.sessions
@@ -212,114 +241,70 @@ impl World {
             let open = all.sessions.values().filter(|session| !session.is_stale).count();
             all.sweep_at = all.sessions.len() + open.max(SESSIONS_KEPT);
         }
-        all.sessions.insert(connection, Session { peer, ends, is_refused: false, is_stale: false });
-    }
-
-    /// Validates the certificates on both sides of a connection. If a certificate is rejected, returns the step of the event that
-    /// reports the rejection.
-    fn judge_certificates(&mut self, flight: &Flight) -> Option<Step> {
-        // The server presents its certificate first.
-        for (judge, judged) in [(flight.from, flight.to), (flight.to, flight.from)] {
-            let holder = self.handshakes.as_ref()?.holder_of(self.id(judged));
-            let Some(((from, until), holder)) = holder.and_then(|holder| Some((self.validity_of(&holder)?, holder))) else {
-                continue;
-            };
-            let now = self.slots[judge].clock.wall(self.now);
-            if (from..=until).contains(&now) {
-                continue;
-            }
-            let off_ms = now.0.saturating_sub(if now < from { from.0 } else { until.0 });
-            let is_repeated = !self.handshakes.as_mut()?.refusals.insert((judge, judged));
-            let fact = NetworkFact::CertificateRefused {
-                peer: self.id(judged),
-                holder: Arc::new(holder.to_string()),
-                off_ms,
-                is_repeated,
-            };
-            return Some(self.emit(self.id(judge), Trail { cause: flight.sent, origin: flight.origin }, fact));
-        }
-        let pair = [(flight.from, flight.to), (flight.to, flight.from)];
-        self.handshakes.as_mut()?.refusals.retain(|refusal| !pair.contains(refusal));
-        None
+        all.sessions.insert(connection, AuthSession { peer, ends, is_refused: false, is_stale: false });
     }
 
     /// Closes a connection whose credentials were rejected. `cause` is the step of the event that reports the rejection.
-    pub(super) fn refuse_connection(&mut self, number: ConnectionNumber, cause: Step) {
-        let refused = Session { peer: None, ends: None, is_refused: true, is_stale: false };
+    pub fn refuse_connection(&mut self, number: ConnectionNumber, cause: Step, env: &mut SimEnv) {
+        let refused = AuthSession { peer: None, ends: None, is_refused: true, is_stale: false };
         self.handshakes.iter_mut().for_each(|all| drop(all.sessions.insert(number, refused.clone())));
         let Some(connection) = self.network.get_mut(number) else { return };
         // Delay the disconnect so that a client with a wrong password cannot keep the broker busy (KIP-306).
-        let delay = self.setup.server_config(connection.server).map_or(Duration::ZERO, |config| config.failed_authentication_delay);
+        let delay = env.setup.server_config(connection.server).map_or(Duration::ZERO, |config| config.failed_authentication_delay);
         let last_arrival = connection.last_arrival(Way::Responses);
-        *last_arrival = self.now.plus(delay).max(*last_arrival);
-        self.close_by_server(number, cause, CloseReason::Refused);
+        *last_arrival = env.now.plus(delay).max(*last_arrival);
+        self.close_by_server(number, cause, CloseReason::Refused, env);
     }
 
-    pub(super) fn begin_security_fault(&mut self, fault: FaultIndex, action: &SecurityFault, trail: Trail) {
+    /// Starts a security fault. If the fault changes the cluster's metadata, returns the command for the admin client.
+    pub fn begin_security_fault(
+        &mut self,
+        fault: FaultIndex,
+        action: &SecurityFault,
+        trail: Trail,
+        env: &mut SimEnv,
+    ) -> Option<Command> {
         let request = match action {
             SecurityFault::Revoke(acls) => DeleteAclsRequest { filters: acls.iter().cloned().map(AclFilter::of).collect() }.into(),
             SecurityFault::ChangePassword(user) => {
                 AlterUserScramCredentialsRequest { changes: CredentialChange::all(user, Some(secret_of(fault))) }.into()
             }
-            SecurityFault::TokenOutage(user) => return self.begin_token_outage(fault, user, trail),
+            SecurityFault::TokenOutage(user) => {
+                self.token_mut(user)?.begin_outage(fault, trail);
+                return None;
+            }
             SecurityFault::RenewCertificates(holders) => {
-                let from_us = i64::try_from(self.now.0).unwrap_or(i64::MAX);
+                let from_us = i64::try_from(env.now.0).unwrap_or(i64::MAX);
                 let validity = Validity { from_us, until_us: from_us.saturating_add(Validity::USUAL_US) };
                 for holder in holders {
                     self.handshakes.iter_mut().for_each(|all| _ = all.certificates.insert(holder.clone(), validity));
-                    self.emit(ProcessId::World, trail, WorldFact::CertificateRenewed { holder: Arc::new(holder.to_string()) });
-                    self.faults.add_impact(Some(fault), |impact| impact.orders += 1);
+                    env.emit(ProcessId::World, trail, WorldFact::CertificateRenewed { holder: Arc::new(holder.to_string()) });
+                    env.add_impact(Some(fault), |impact| impact.orders += 1);
                 }
-                return;
+                return None;
             }
         };
-        self.give_order(fault, Command::Ask(request));
+        Some(Command::Ask(request))
     }
 
-    pub(super) fn end_security_fault(&mut self, fault: FaultIndex, action: &SecurityFault) {
+    /// Ends a security fault. If the cluster's metadata must be restored, returns the command for the admin client.
+    pub fn end_security_fault(&mut self, fault: FaultIndex, action: &SecurityFault, env: &mut SimEnv) -> Option<Command> {
         match action {
-            SecurityFault::Revoke(acls) => self.give_order(fault, Command::Ask(CreateAclsRequest { acls: acls.clone() }.into())),
-            SecurityFault::ChangePassword(user) => {
-                self.handshakes.iter_mut().for_each(|all| _ = all.passwords.insert(user.clone(), secret_of(fault)));
-            }
-            SecurityFault::TokenOutage(user) => self.end_token_outage(fault, user),
+            SecurityFault::Revoke(acls) => return Some(Command::Ask(CreateAclsRequest { acls: acls.clone() }.into())),
+            SecurityFault::ChangePassword(user) => _ = self.handshakes.as_mut()?.passwords.insert(user.clone(), secret_of(fault)),
+            SecurityFault::TokenOutage(user) => self.token_mut(user)?.end_outage(fault, env),
             SecurityFault::RenewCertificates(_) => {}
         }
+        None
     }
 
-    /// Sets the identity of an external client after the host has completed the real handshakes. The broker receives `login` with
-    /// the next request and closes the connection if the credentials are wrong.
-    pub fn log_in(&mut self, connection: ConnectionNumber, identity: Arc<Identity>, login: Option<Login>) {
-        if self.handshakes.is_some() {
-            self.outside.inputs.note(|| WorldInput::LogIn { connection, identity: Arc::clone(&identity), login });
-            self.begin_session(connection, Some(Arc::new(Peer { identity, login })), None);
+    pub fn update_token(&mut self, number: u32, env: &mut SimEnv) {
+        if let Some(token) = self.handshakes.as_mut().and_then(|all| all.tokens.get_mut(number as usize)) {
+            token.update(env);
         }
     }
 
-    /// Returns the scenario's users and initial certificates, or `None` if security is disabled.
-    #[must_use]
-    pub fn security(&self) -> Option<&Security> {
-        self.handshakes.as_ref().map(|all| &*all.spec)
-    }
-
-    /// Returns the password that a user's clients currently send. This password may differ from the password stored in the cluster.
-    #[must_use]
-    pub fn password_of(&self, user: &str) -> Secret {
-        self.handshakes.as_ref().map_or(Secret::FIRST, |all| all.password_of(user))
-    }
-
-    /// Returns the validity period (inclusive) of the holder's current certificate, or `None` if the scenario gives the holder no
-    /// certificate.
-    #[must_use]
-    pub fn validity_of(&self, holder: &Holder) -> Option<(Timestamp, Timestamp)> {
-        let all = self.handshakes.as_ref()?;
-        all.certificates.get(holder).map(|validity| (all.dated(validity.from_us), all.dated(validity.until_us)))
-    }
-
-    /// Returns the wall clock time of a process, or of the operator if `process` is `None`.
-    #[must_use]
-    pub fn wall_of(&self, process: Option<ProcessId>) -> Timestamp {
-        let index = process.map_or_else(|| self.setup.admin(), |process| self.index_of(process));
-        self.slots[index].clock.wall(self.now)
+    fn token_mut(&mut self, user: &str) -> Option<&mut UserToken> {
+        self.handshakes.as_mut()?.tokens.iter_mut().find(|token| token.is_for(user))
     }
 }

@@ -1,8 +1,7 @@
 //! The connections between simulated processes.
 //!
 //! A connection links one incarnation of a client to one incarnation of a server. As in TCP, the messages in each direction arrive
-//! in the order in which they were sent. `carry` delivers the messages, `retransmission` handles lost messages, and `connecting`
-//! handles connection setup.
+//! in the order in which they were sent.
 //!
 //! A server reads the next request on a connection only after responding to the previous request, just as Kafka's `SocketServer`
 //! mutes the channel. A producer's in-flight batches are therefore appended one at a time, and a long poll blocks later requests on
@@ -10,17 +9,15 @@
 //!
 //! Invariant: a client has at most one open connection per server and purpose. Connection numbers are never reused.
 
-use super::connecting::{Attempt, SetupFailures};
-use super::faults::answers::AnswerFaults;
-use super::faults::links::LinkFaults;
-use super::process::ProcessIndex;
-use super::retransmission::{Recovery, Way};
+use std::sync::Arc;
+
+use super::Inbound;
+use super::retransmission::Way;
 use crate::event::{CloseReason, ConnectionNumber, Purpose};
 use crate::ids::{CorrelationId, Incarnation, Step};
 use crate::protocol::{Request, Response};
-use crate::time::Instant;
-use std::sync::Arc;
-use tribunal_model::sorted::SortedMap;
+use crate::sim::process::{Instance, ProcessIndex};
+use crate::time::{Instant, Trail};
 
 /// A message in flight.
 #[derive(Clone, Debug)]
@@ -42,6 +39,11 @@ impl Flight {
     /// Returns the connection and direction in which this message travels.
     pub(super) fn stream(&self) -> (ConnectionNumber, Way) {
         (self.connection, Way::of(&self.body))
+    }
+
+    /// Returns the causes of an event that reports what happened to this message.
+    pub(super) fn trail(&self) -> Trail {
+        Trail { cause: self.sent, origin: self.origin }
     }
 }
 
@@ -90,6 +92,11 @@ impl Connection {
         }
     }
 
+    /// Addresses a response or a reset to this connection's client.
+    pub(super) fn to_client(self, flight: Arc<Flight>) -> Inbound {
+        if self.is_outside { Inbound::Outside(flight) } else { Inbound::Process(flight) }
+    }
+
     /// Returns the sender and receiver for the given direction.
     pub(super) fn ends(&self, way: Way) -> (ProcessIndex, ProcessIndex) {
         match way {
@@ -99,8 +106,19 @@ impl Connection {
     }
 }
 
-/// The connections and link faults of a simulation.
-#[derive(Clone, Debug)]
+/// The reason why a connection is opened.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Opener {
+    /// A simulated process sends all of its requests with one [`Purpose`] on the connection.
+    Process,
+    /// An external client may have several connections to the same server.
+    Outside,
+    /// The connection carries one duplicate request. The client's end is already closed, so the response is dropped.
+    Duplicate,
+}
+
+/// The connections of a simulation.
+#[derive(Clone, Debug, Default)]
 pub(super) struct Network {
     connections: Vec<Connection>,
     /// Maps each connection number to its index in `connections`. The lookup must be fast, because it happens several times for
@@ -111,37 +129,15 @@ pub(super) struct Network {
     forgotten: usize,
     /// The open connections of each client.
     routes: Vec<Vec<(ProcessIndex, Purpose, ConnectionNumber)>>,
-    opened: u32,
     launched: u64,
     /// The requests that are waiting for the response to an earlier request on their connection, in arrival order.
     waiting: Vec<Arc<Flight>>,
-    /// The retransmission state for each connection and direction in which a message was lost.
-    pub recoveries: SortedMap<(ConnectionNumber, Way), Recovery>,
-    /// The connections that are still being established.
-    pub attempts: SortedMap<ConnectionNumber, Attempt>,
-    pub setup_failures: SetupFailures,
-    pub faults: LinkFaults,
-    pub answers: AnswerFaults,
 }
 
 impl Network {
     /// Creates a network with no connections.
     pub(super) fn new(processes: usize) -> Self {
-        let routes = vec![Vec::new(); processes];
-        Self {
-            connections: Vec::new(),
-            indexes: vec![0],
-            forgotten: 0,
-            routes,
-            opened: 0,
-            launched: 0,
-            waiting: Vec::new(),
-            recoveries: SortedMap::new(),
-            attempts: SortedMap::new(),
-            setup_failures: SetupFailures::new(),
-            faults: LinkFaults::default(),
-            answers: AnswerFaults::default(),
-        }
+        Self { indexes: vec![0], routes: vec![Vec::new(); processes], ..Self::default() }
     }
 
     /// Extends the network to the given number of processes.
@@ -155,39 +151,31 @@ impl Network {
         routes.iter().find(|(to, what, _)| *to == server && *what == purpose).map(|(_, _, number)| *number)
     }
 
-    /// Opens a connection that carries the client's requests with the given [`Purpose`].
-    pub(super) fn open(
-        &mut self,
-        client: ProcessIndex,
-        server: ProcessIndex,
-        server_incarnation: Incarnation,
-        purpose: Purpose,
-    ) -> ConnectionNumber {
-        let number = self.add(client, server, server_incarnation, purpose, true);
-        if let Some(routes) = self.routes.get_mut(client.as_usize()) {
-            routes.push((server, purpose, number));
+    /// Opens a connection to one incarnation of a server.
+    pub(super) fn open(&mut self, client: ProcessIndex, server: Instance, purpose: Purpose, opener: Opener) -> Connection {
+        let number = ConnectionNumber(u32::try_from(self.indexes.len()).expect("a run opens fewer than 2^32 connections"));
+        let connection = Connection {
+            number,
+            client,
+            server: server.index,
+            server_incarnation: server.incarnation,
+            purpose,
+            is_open: opener != Opener::Duplicate,
+            is_closed_by_server: false,
+            is_reset_suppressed: false,
+            is_outside: opener == Opener::Outside,
+            is_forgotten: false,
+            in_flight: u32::from(opener == Opener::Duplicate),
+            is_serving: false,
+            last_request: Instant::ZERO,
+            last_response: Instant::ZERO,
+        };
+        self.indexes.push(self.connections.len());
+        self.connections.push(connection);
+        if let Some(routes) = self.routes.get_mut(client.as_usize()).filter(|_| opener == Opener::Process) {
+            routes.push((server.index, purpose, number));
         }
-        number
-    }
-
-    /// Opens a connection for a duplicate request. The client's end is already closed, so the response to the duplicate is dropped.
-    pub(super) fn open_for_copy(&mut self, original: ConnectionNumber) -> Option<ConnectionNumber> {
-        let Connection { client, server, server_incarnation, purpose, .. } = *self.get(original)?;
-        Some(self.add(client, server, server_incarnation, purpose, false))
-    }
-
-    /// Opens a connection for an external client, which may have several connections to the same server.
-    pub(super) fn open_outside(
-        &mut self,
-        client: ProcessIndex,
-        server: ProcessIndex,
-        server_incarnation: Incarnation,
-    ) -> ConnectionNumber {
-        let number = self.add(client, server, server_incarnation, Purpose::Client, true);
-        if let Some(connection) = self.get_mut(number) {
-            connection.is_outside = true;
-        }
-        number
+        connection
     }
 
     /// Closes the client's end of a connection. Returns `false` if the connection was already closed.
@@ -204,24 +192,16 @@ impl Network {
 
     /// Closes and returns all connections of a client that has terminated.
     pub(super) fn forget_client(&mut self, client: ProcessIndex) -> Vec<ConnectionNumber> {
-        self.setup_failures.retain(|(owner, ..), _| *owner != client);
         // Emit no per-connection events, because the event for the process's termination covers them.
-        let numbers = self.routes.get_mut(client.as_usize()).map(std::mem::take).unwrap_or_default();
+        let routed = self.routes.get(client.as_usize()).into_iter().flatten().map(|(_, _, number)| *number);
         let outside = self.connections.iter().filter(|connection| connection.is_outside && connection.client == client);
-        let outside: Vec<ConnectionNumber> = outside.map(|connection| connection.number).collect();
-        let closed: Vec<_> = numbers.into_iter().map(|(_, _, number)| number).chain(outside).collect();
-        for number in closed.iter().copied() {
-            if let Some(connection) = self.get_mut(number) {
-                connection.is_open = false;
-            }
-            self.prune(number);
-        }
+        let closed: Vec<_> = routed.chain(outside.map(|connection| connection.number)).collect();
+        closed.iter().for_each(|number| _ = self.close(*number));
         closed
     }
 
-    pub(super) fn connections_to(&self, server: ProcessIndex) -> Vec<ConnectionNumber> {
-        let to_it = self.connections.iter().filter(|connection| connection.server == server && connection.is_open);
-        to_it.map(|connection| connection.number).collect()
+    pub(super) fn connections_to(&self, server: ProcessIndex) -> Vec<Connection> {
+        self.connections.iter().filter(|connection| connection.server == server && connection.is_open).copied().collect()
     }
 
     /// Looks up a connection. Returns `None` if the connection is closed and has no messages in flight.
@@ -292,40 +272,16 @@ impl Network {
         unread
     }
 
+    /// Creates a reset for a connection's client. `origin` is the event that explains the reset, if there is one.
+    pub(super) fn reset(&mut self, connection: Connection, origin: Step, why: CloseReason) -> Flight {
+        let Connection { number: connection, client: to, server: from, purpose, .. } = connection;
+        Flight { sent: Step::NONE, origin, from, to, connection, purpose, body: Body::Reset(why), sequence: self.next_launch() }
+    }
+
     /// Returns the next [`Flight::sequence`] number.
     pub(super) fn next_launch(&mut self) -> u64 {
         self.launched += 1;
         self.launched
-    }
-
-    fn add(
-        &mut self,
-        client: ProcessIndex,
-        server: ProcessIndex,
-        server_incarnation: Incarnation,
-        purpose: Purpose,
-        is_open: bool,
-    ) -> ConnectionNumber {
-        self.opened += 1;
-        let number = ConnectionNumber(self.opened);
-        self.indexes.push(self.connections.len());
-        self.connections.push(Connection {
-            number,
-            client,
-            server,
-            server_incarnation,
-            purpose,
-            is_open,
-            is_closed_by_server: false,
-            is_reset_suppressed: false,
-            is_outside: false,
-            is_forgotten: false,
-            in_flight: 0,
-            is_serving: false,
-            last_request: Instant::ZERO,
-            last_response: Instant::ZERO,
-        });
-        number
     }
 
     /// Removes a connection if it is closed and has no remaining work.

@@ -21,14 +21,15 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::faults::FaultTask;
 use super::network::{Body, Connection, Flight};
-use super::process::{PendingInput, ProcessIndex};
-use super::world::World;
+use super::{Inbound, Obstacle, Transport};
 use crate::choice::{ChoiceKind, Odds};
-use crate::event::{CloseReason, ConnectionNumber, CrashKind, DropReason, FaultIndex, NetworkFact};
+use crate::event::{CloseReason, ConnectionNumber, CrashKind, DropReason, NetworkFact};
 use crate::ids::Step;
-use crate::time::{Duration, Instant, Trail};
+use crate::sim::env::SimEnv;
+use crate::sim::faults::FaultTask;
+use crate::sim::process::{ProcessIndex, Slots};
+use crate::time::{Duration, Instant};
 
 /// The delay before the first retransmission, in addition to one round trip (`TCP_RTO_MIN`).
 const RETRANSMISSION_TIMEOUT: Duration = Duration::from_millis(200);
@@ -45,7 +46,7 @@ const AGAIN: u64 = 1 << 34;
 
 /// The direction of traffic on a connection. Connection resets travel in the same direction as responses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Way {
+pub(in crate::sim) enum Way {
     Requests,
     Responses,
 }
@@ -71,8 +72,7 @@ pub(super) struct Recovery {
     due: Instant,
     /// Messages that arrive by this time were sent before the latest loss, so that loss does not block them.
     passes_until: Instant,
-    why: DropReason,
-    fault: Option<FaultIndex>,
+    obstacle: Obstacle,
     /// The blocked messages, in send order.
     held: VecDeque<Arc<Flight>>,
 }
@@ -107,221 +107,177 @@ impl Recovery {
     }
 }
 
-impl World {
+impl Flight {
+    /// Records that this message is blocked.
+    pub(super) fn report_held(&self, (why, fault): Obstacle, env: &mut SimEnv) {
+        self.report(NetworkFact::MessageHeld { sent: self.sent, to: env.id(self.to), why, fault }, env);
+        env.add_impact(fault, |impact| impact.held += 1);
+    }
+}
+
+impl Transport {
     /// Returns whether a message sent now must wait behind a lost message.
     pub(super) fn is_held_up(&self, flight: &Flight) -> bool {
-        let recoveries = &self.network.recoveries;
-        !recoveries.is_empty() && recoveries.get(&flight.stream()).is_some_and(Recovery::is_holding)
+        !self.recoveries.is_empty() && self.recoveries.get(&flight.stream()).is_some_and(Recovery::is_holding)
     }
 
     /// Returns whether an arriving message was sent after a lost message. The receiver's operating system buffers such a message
     /// until the lost message arrives.
-    pub(super) fn is_ahead(&self, flight: &Flight) -> bool {
-        let recoveries = &self.network.recoveries;
-        let is_behind = |recovery: &Recovery| {
-            recovery.holds_earlier_than(flight) || (recovery.is_holding() && self.now > recovery.passes_until)
-        };
-        !recoveries.is_empty() && recoveries.get(&flight.stream()).is_some_and(is_behind)
+    pub(super) fn is_ahead(&self, flight: &Flight, env: &SimEnv) -> bool {
+        let is_behind =
+            |recovery: &Recovery| recovery.holds_earlier_than(flight) || (recovery.is_holding() && env.now > recovery.passes_until);
+        !self.recoveries.is_empty() && self.recoveries.get(&flight.stream()).is_some_and(is_behind)
     }
 
     /// Marks a message as lost and queues it for retransmission. Messages that arrive after `passes_until` were
     /// sent after the lost message.
-    pub(super) fn lose(&mut self, flight: Arc<Flight>, why: DropReason, fault: Option<FaultIndex>, passes_until: Instant) {
-        self.tell_held(&flight, why, fault);
-        let stream = flight.stream();
-        if !self.network.recoveries.contains_key(&stream) {
-            self.begin_recovery(&flight, (why, fault));
-        }
-        if let Some(recovery) = self.network.recoveries.get_mut(&stream) {
-            recovery.is_only_unacknowledged = false;
-            (recovery.why, recovery.fault, recovery.passes_until) = (why, fault, passes_until);
-            recovery.hold(flight);
-        }
+    pub(super) fn lose(&mut self, flight: Arc<Flight>, obstacle: Obstacle, passes_until: Instant, env: &mut SimEnv) {
+        flight.report_held(obstacle, env);
+        let recovery = self.recover(&flight, obstacle, env);
+        (recovery.is_only_unacknowledged, recovery.obstacle, recovery.passes_until) = (false, obstacle, passes_until);
+        recovery.hold(flight);
     }
 
-    /// Notes that a message cannot be acknowledged because the reverse direction of its link is blocked.
-    pub(super) fn miss_acknowledgement(&mut self, flight: &Flight, fault: FaultIndex) {
-        if !self.network.recoveries.contains_key(&flight.stream()) {
-            self.begin_recovery(flight, (DropReason::Cut, Some(fault)));
-        }
-    }
-
-    fn begin_recovery(&mut self, flight: &Flight, (why, fault): (DropReason, Option<FaultIndex>)) {
-        let timeout = RETRANSMISSION_TIMEOUT.plus(self.round_trip(flight.from, flight.to));
-        let due = self.now.plus(timeout);
-        let recovery = Recovery {
-            is_only_unacknowledged: true,
-            since: self.now,
-            timeout,
-            attempts: 0,
-            due,
-            passes_until: self.now,
-            why,
-            fault,
-            held: VecDeque::new(),
-        };
-        self.network.recoveries.insert(flight.stream(), recovery);
-        self.schedule_retransmission(flight.stream(), due);
+    /// Returns the retransmission state for a message's direction, and starts the retransmission timer if it is not running.
+    pub(super) fn recover(&mut self, flight: &Flight, obstacle: Obstacle, env: &mut SimEnv) -> &mut Recovery {
+        let timeout = RETRANSMISSION_TIMEOUT.plus(self.round_trip(flight.from, flight.to, env));
+        self.recoveries.entry(flight.stream()).or_insert_with(|| {
+            let (since, due, held) = (env.now, env.now.plus(timeout), VecDeque::new());
+            env.schedule_fault(due, FaultTask::Retransmit(flight.connection, Way::of(&flight.body)));
+            Recovery { is_only_unacknowledged: true, since, timeout, attempts: 0, due, passes_until: since, obstacle, held }
+        })
     }
 
     /// Queues a message behind a lost message. If `shows_loss` is true, the receiver reports the gap, and the sender retransmits
     /// the lost message without waiting for a timeout (RACK).
-    pub(super) fn wait_behind(&mut self, flight: &Arc<Flight>, shows_loss: bool) {
-        let (stream, round_trip) = (flight.stream(), self.round_trip(flight.from, flight.to));
-        let now = self.now;
-        let Some(recovery) = self.network.recoveries.get_mut(&stream) else { return };
-        let fault = recovery.fault;
-        let due = now.plus(round_trip);
+    pub(super) fn wait_behind(&mut self, flight: Arc<Flight>, shows_loss: bool, env: &mut SimEnv) {
+        let (stream, round_trip) = (flight.stream(), self.round_trip(flight.from, flight.to, env));
+        let Some(recovery) = self.recoveries.get_mut(&stream) else { return };
+        let due = env.now.plus(round_trip);
         // Fast retransmission works only before the first timeout. After a timeout, the sender transmits only the oldest
         // unacknowledged message.
-        let is_hastened = shows_loss && recovery.attempts == 0 && !recovery.is_only_unacknowledged && due < recovery.due;
-        if is_hastened {
+        if shows_loss && recovery.attempts == 0 && !recovery.is_only_unacknowledged && due < recovery.due {
             recovery.due = due;
+            env.schedule_fault(due, FaultTask::Retransmit(stream.0, stream.1));
         }
-        recovery.hold(Arc::clone(flight));
-        self.tell_held(flight, DropReason::Silenced, fault);
-        if is_hastened {
-            self.schedule_retransmission(stream, due);
-        }
+        flight.report_held((DropReason::Silenced, recovery.obstacle.1), env);
+        recovery.hold(flight);
     }
 
-    /// Retransmits the oldest unacknowledged message in one direction of a connection.
-    pub(super) fn retransmit(&mut self, number: ConnectionNumber, way: Way) {
+    /// Retransmits the oldest unacknowledged message in one direction of a connection. When the retransmission limit is reached,
+    /// drops all blocked messages and returns a reset for the client.
+    pub fn retransmit(&mut self, number: ConnectionNumber, way: Way, slots: &Slots, env: &mut SimEnv) -> Option<Inbound> {
         let stream = (number, way);
-        let is_due = self.network.recoveries.get(&stream).is_some_and(|recovery| recovery.due == self.now);
-        let Some(connection) = self.network.get(number).copied().filter(|_| is_due) else { return };
-        let Some(mut recovery) = self.network.recoveries.remove(&stream) else { return };
+        let is_due = self.recoveries.get(&stream).is_some_and(|recovery| recovery.due == env.now);
+        let connection = self.network.get(number).copied().filter(|_| is_due)?;
+        let mut recovery = self.recoveries.remove(&stream)?;
         let attempts_max = if connection.is_open { ATTEMPTS_MAX } else { CLOSED_ATTEMPTS_MAX };
         if recovery.attempts > attempts_max {
-            return self.give_up(&connection, recovery);
+            self.hold_later_messages(&mut recovery, env);
+            self.drop_held(recovery.held, recovery.obstacle, env);
+            return connection.is_open.then(|| self.time_out(connection, CloseReason::Reset));
         }
         let (from, to) = connection.ends(way);
-        let (there, back) = (self.network.faults.cut(from, to), self.network.faults.cut(to, from));
-        let arrives = there.is_none() && !self.is_silent(to) && !self.loses_again(&recovery);
-        let is_acknowledged = back.is_none();
+        let (there, back) = (self.links.cut(from, to), self.links.cut(to, from));
+        let arrives = there.is_none() && !slots[to].is_silent() && !self.loses_again(&recovery, env);
         if arrives {
-            self.hold_later_messages(&mut recovery);
+            self.hold_later_messages(&mut recovery, env);
         }
-        if arrives && is_acknowledged {
-            return self.release(recovery);
+        if arrives && back.is_none() {
+            self.release(recovery, env);
+            return None;
         }
         if arrives
             && !recovery.is_only_unacknowledged
             && let Some(oldest) = recovery.held.pop_front()
         {
-            let latency = self.latency_again(&oldest);
-            recovery.passes_until = self.schedule(oldest, latency);
+            let latency = self.latency_again(&oldest, env);
+            recovery.passes_until = self.schedule(oldest, latency, env);
             recovery.is_only_unacknowledged = true;
         }
         // The fault that caused the original loss may have ended, and a different fault may be blocking the message now.
-        if let Some(fault) = there.or(back).filter(|fault| recovery.fault != Some(*fault)) {
-            recovery.fault = Some(fault);
-            self.faults.add_impact(Some(fault), |impact| impact.held += 1);
+        if let Some(fault) = there.or(back).filter(|fault| recovery.obstacle.1 != Some(*fault)) {
+            recovery.obstacle.1 = Some(fault);
+            env.add_impact(Some(fault), |impact| impact.held += 1);
         }
-        recovery.back_off(self.now);
-        let due = recovery.due;
-        self.network.recoveries.insert(stream, recovery);
-        self.schedule_retransmission(stream, due);
+        recovery.back_off(env.now);
+        env.schedule_fault(recovery.due, FaultTask::Retransmit(number, way));
+        self.recoveries.insert(stream, recovery);
+        None
     }
 
     /// Blocks the in-flight messages that were sent after the oldest blocked message. A message that is lost on arrival can be
     /// followed by messages that are still in flight when it is retransmitted or dropped, and those messages must not overtake it.
-    fn hold_later_messages(&mut self, recovery: &mut Recovery) {
+    fn hold_later_messages(&mut self, recovery: &mut Recovery, env: &mut SimEnv) {
         let Some(stream @ (number, way)) = recovery.held.front().map(|oldest| oldest.stream()) else { return };
-        let now = self.now;
+        let now = env.now;
         let Some(last_arrival) = self.network.get_mut(number).map(|known| known.last_arrival(way)).filter(|at| **at >= now) else {
             return;
         };
-        let later = self.queue.take_messages(|flight| flight.stream() == stream && recovery.holds_earlier_than(flight));
-        let earlier = self.queue.in_flight().filter(|(_, flight)| flight.stream() == stream);
+        let later = env.queue.take_messages(|flight| flight.stream() == stream && recovery.holds_earlier_than(flight));
+        let earlier = env.queue.in_flight().filter(|(_, flight)| flight.stream() == stream);
         *last_arrival = earlier.map(|(at, _)| at).max().unwrap_or(now);
         for flight in later {
-            self.tell_held(&flight, DropReason::Silenced, recovery.fault);
+            flight.report_held((DropReason::Silenced, recovery.obstacle.1), env);
             recovery.hold(flight);
         }
     }
 
     /// Delivers the oldest message, followed by all messages that were blocked behind it.
-    fn release(&mut self, recovery: Recovery) {
+    fn release(&mut self, recovery: Recovery, env: &mut SimEnv) {
         // The blocked messages are sent once the oldest message is acknowledged. If only the acknowledgment was lost, the oldest
         // message has already arrived.
         let mut is_first = !recovery.is_only_unacknowledged;
         for flight in recovery.held {
-            let wait = if is_first { Duration::ZERO } else { self.round_trip(flight.from, flight.to) };
+            let wait = if is_first { Duration::ZERO } else { self.round_trip(flight.from, flight.to, env) };
             is_first = false;
-            let latency = self.latency_again(&flight);
-            self.schedule(flight, wait.plus(latency));
+            let latency = self.latency_again(&flight, env);
+            self.schedule(flight, wait.plus(latency), env);
         }
     }
 
-    /// Drops all blocked messages and resets the connection after the retransmission limit is reached.
-    fn give_up(&mut self, connection: &Connection, mut recovery: Recovery) {
-        self.hold_later_messages(&mut recovery);
-        let (why, fault) = (recovery.why, recovery.fault);
-        self.drop_held(recovery, why, fault);
-        if connection.is_open {
-            self.end_connection(connection.number, CloseReason::Reset);
-        }
-    }
-
-    /// Notifies a client that its own operating system has terminated a connection.
-    pub(super) fn end_connection(&mut self, number: ConnectionNumber, why: CloseReason) {
-        let Some(connection) = self.network.get(number).copied() else { return };
-        let Connection { client, server, purpose, is_outside, .. } = connection;
-        let sequence = self.network.next_launch();
-        let body = Body::Reset(why);
-        let (sent, origin) = (Step::NONE, Step::NONE);
-        let flight = Arc::new(Flight { sent, origin, from: server, to: client, connection: number, purpose, body, sequence });
-        if is_outside {
-            self.leave(flight);
-        } else {
-            self.deliver_after_faults(client, PendingInput::Message(flight));
-        }
+    /// Returns the reset that notifies a client that its own operating system has terminated a connection.
+    pub(super) fn time_out(&mut self, connection: Connection, why: CloseReason) -> Inbound {
+        connection.to_client(Arc::new(self.network.reset(connection, Step::NONE, why)))
     }
 
     /// Drops any blocked messages in one direction of a connection.
-    pub(super) fn discard_held(&mut self, number: ConnectionNumber, way: Way, why: DropReason) {
-        if let Some(recovery) = self.network.recoveries.remove(&(number, way)) {
-            self.drop_held(recovery, why, None);
+    pub(super) fn discard_held(&mut self, number: ConnectionNumber, way: Way, why: DropReason, env: &mut SimEnv) {
+        if let Some(recovery) = self.recoveries.remove(&(number, way)) {
+            self.drop_held(recovery.held, (why, None), env);
         }
     }
 
-    fn drop_held(&mut self, recovery: Recovery, why: DropReason, fault: Option<FaultIndex>) {
-        for flight in recovery.held {
-            self.drop_message(&flight, why, fault);
+    pub(super) fn drop_held(&mut self, held: VecDeque<Arc<Flight>>, (why, fault): Obstacle, env: &mut SimEnv) {
+        for flight in held {
+            flight.report_drop(why, fault, env);
             self.network.landed(flight.connection);
         }
     }
 
     /// Drops a process's pending retransmissions after a power failure. After an ordinary process crash, the operating system keeps
     /// retransmitting.
-    pub(super) fn discard_held_of(&mut self, process: ProcessIndex, kind: CrashKind) {
-        if self.network.recoveries.is_empty() || kind == CrashKind::Process {
+    pub(super) fn discard_held_of(&mut self, process: ProcessIndex, kind: CrashKind, env: &mut SimEnv) {
+        if self.recoveries.is_empty() || kind == CrashKind::Process {
             return;
         }
-        let streams: Vec<_> = self.network.recoveries.keys().copied().collect();
+        let streams: Vec<_> = self.recoveries.keys().copied().collect();
         for (number, way) in streams {
             if self.network.get(number).is_some_and(|connection| connection.ends(way).0 == process)
-                && let Some(mut recovery) = self.network.recoveries.remove(&(number, way))
+                && let Some(mut recovery) = self.recoveries.remove(&(number, way))
             {
                 // The gap will never be filled, so the receiver cannot read the messages that follow it either.
-                self.hold_later_messages(&mut recovery);
-                self.drop_held(recovery, DropReason::SenderDied, None);
+                self.hold_later_messages(&mut recovery, env);
+                self.drop_held(recovery.held, (DropReason::SenderDied, None), env);
             }
         }
     }
 
-    /// Returns whether a process's machine has lost power and therefore sends no packets at all.
-    pub(super) fn is_silent(&self, index: ProcessIndex) -> bool {
-        let slot = &self.slots[index];
-        !slot.is_up && slot.last_crash != CrashKind::Process
-    }
-
     /// Returns the typical round-trip time between two processes.
-    pub(super) fn round_trip(&self, from: ProcessIndex, to: ProcessIndex) -> Duration {
+    fn round_trip(&self, from: ProcessIndex, to: ProcessIndex, env: &SimEnv) -> Duration {
         let usual = |from, to| {
-            let latency = if let Odds::Range { quiet, .. } = self.setup.latency(from, to) { quiet } else { 0 };
-            let delay = self.network.faults.for_message(from, to, None).delay;
+            let latency = if let Odds::Range { quiet, .. } = env.setup.latencies.between(from, to) { quiet } else { 0 };
+            let delay = self.links.for_message(from, to, None).delay;
             Duration(latency).plus(delay.map_or(Duration::ZERO, |(_, by)| by))
         };
         usual(from, to).plus(usual(to, from))
@@ -329,32 +285,18 @@ impl World {
 
     /// Returns whether the retransmission of the oldest message is also lost. Retransmissions use a separate sequence of random
     /// choices, so that they do not change the random choices for other messages.
-    fn loses_again(&mut self, recovery: &Recovery) -> bool {
+    fn loses_again(&mut self, recovery: &Recovery, env: &mut SimEnv) -> bool {
         let Some(oldest) = recovery.held.front().filter(|_| !recovery.is_only_unacknowledged) else { return false };
-        let Some((_, ppm)) = self.network.faults.for_message(oldest.from, oldest.to, oldest.body.kind()).loss else { return false };
-        let subject = oldest.body.subject(self.id(oldest.from), self.id(oldest.to));
-        self.choices.choose(ChoiceKind::Loss, subject.about(subject.what + AGAIN), Odds::Chance { ppm }) == 1
+        let Some((_, ppm)) = self.links.for_message(oldest.from, oldest.to, oldest.body.kind()).loss else { return false };
+        let subject = oldest.body.subject(env.id(oldest.from), env.id(oldest.to));
+        env.choices.choose(ChoiceKind::Loss, subject.about(subject.what + AGAIN), Odds::Chance { ppm }) == 1
     }
 
-    pub(super) fn latency_again(&mut self, flight: &Flight) -> Duration {
-        let subject = flight.body.subject(self.id(flight.from), self.id(flight.to));
-        let law = self.setup.latency(flight.from, flight.to);
-        let latency = self.choices.choose(ChoiceKind::Latency, subject.about(subject.what + AGAIN), law);
-        let delay = self.network.faults.for_message(flight.from, flight.to, flight.body.kind()).delay;
+    pub(super) fn latency_again(&mut self, flight: &Flight, env: &mut SimEnv) -> Duration {
+        let subject = flight.body.subject(env.id(flight.from), env.id(flight.to));
+        let law = env.setup.latencies.between(flight.from, flight.to);
+        let latency = env.choices.choose(ChoiceKind::Latency, subject.about(subject.what + AGAIN), law);
+        let delay = self.links.for_message(flight.from, flight.to, flight.body.kind()).delay;
         Duration(latency).plus(delay.map_or(Duration::ZERO, |(_, by)| by))
-    }
-
-    fn schedule_retransmission(&mut self, (number, way): (ConnectionNumber, Way), at: Instant) {
-        self.schedule_fault(at, FaultTask::Retransmit(number, way));
-    }
-
-    /// Records that a message is blocked. No event is emitted for a blocked connection reset, because resets are not sent by a
-    /// state machine.
-    pub(super) fn tell_held(&mut self, flight: &Flight, why: DropReason, fault: Option<FaultIndex>) {
-        if flight.sent.some().is_some() {
-            let fact = NetworkFact::MessageHeld { sent: flight.sent, to: self.id(flight.to), why, fault };
-            self.emit(self.id(flight.from), Trail { cause: flight.sent, origin: flight.origin }, fact);
-        }
-        self.faults.add_impact(fault, |impact| impact.held += 1);
     }
 }

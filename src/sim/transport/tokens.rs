@@ -12,16 +12,18 @@
 
 use std::sync::Arc;
 
-use super::faults::FaultTask;
-use super::world::World;
 use crate::event::{FaultIndex, WorldFact};
 use crate::ids::ProcessId;
 use crate::scenario::TokenSpec;
+use crate::sim::env::SimEnv;
+use crate::sim::faults::FaultTask;
 use crate::time::{Duration, Instant, Trail};
 
 /// The token that a user's clients currently present.
 #[derive(Clone, Debug)]
 pub(super) struct UserToken {
+    /// The index among the users who have tokens.
+    number: u32,
     spec: TokenSpec,
     issued: Instant,
     /// The cause of the coming expiry, if the refresh has failed.
@@ -32,8 +34,20 @@ pub(super) struct UserToken {
 }
 
 impl UserToken {
-    pub(super) fn new(spec: TokenSpec) -> Self {
-        Self { spec, issued: Instant::ZERO, failed_refresh: None, is_expired: false, outages: Vec::new() }
+    /// Issues a token now, and schedules its refresh or expiry.
+    pub(super) fn issue(number: u32, spec: TokenSpec, env: &mut SimEnv) -> Self {
+        let token = Self { number, spec, issued: env.now, failed_refresh: None, is_expired: false, outages: Vec::new() };
+        env.schedule_fault(token.next_change(), FaultTask::Token(number));
+        token
+    }
+
+    pub(super) fn is_for(&self, user: &str) -> bool {
+        self.spec.user == user
+    }
+
+    /// Returns the times at which the token was issued and expires.
+    pub(super) fn validity(&self) -> (Instant, Instant) {
+        (self.issued, self.expiry())
     }
 
     fn expiry(&self) -> Instant {
@@ -44,66 +58,35 @@ impl UserToken {
     fn next_change(&self) -> Instant {
         if self.spec.is_refreshed { self.issued.plus(Duration(self.spec.lifetime.0 / 5 * 4)) } else { self.expiry() }
     }
-}
 
-impl World {
-    fn tokens(&self) -> impl Iterator<Item = (u32, &UserToken)> {
-        (0..).zip(self.handshakes.iter().flat_map(|all| &all.tokens))
-    }
-
-    fn token_mut(&mut self, number: u32) -> Option<&mut UserToken> {
-        self.handshakes.as_mut()?.tokens.get_mut(number as usize)
-    }
-
-    fn token_number(&self, user: &str) -> Option<u32> {
-        self.tokens().find(|(_, token)| token.spec.user == user).map(|(number, _)| number)
-    }
-
-    /// Returns the times at which a user's current token was issued and expires, or `None` if the user does not authenticate with
-    /// tokens.
-    #[must_use]
-    pub fn token_of(&self, user: &str) -> Option<(Instant, Instant)> {
-        self.tokens().find(|(_, token)| token.spec.user == user).map(|(_, token)| (token.issued, token.expiry()))
-    }
-
-    pub(super) fn schedule_tokens(&mut self) {
-        let changes: Vec<(u32, Instant)> = self.tokens().map(|(number, token)| (number, token.next_change())).collect();
-        changes.into_iter().for_each(|(number, at)| self.schedule_fault(at, FaultTask::Token(number)));
-    }
-
-    /// Refreshes a token or reports its expiry. Does nothing if neither is due.
-    pub(super) fn update_token(&mut self, number: u32) {
-        let now = self.now;
-        let Some(mut token) = self.token_mut(number).filter(|token| now >= token.next_change()).cloned() else { return };
-        let user = Arc::new(token.spec.user.clone());
-        if token.spec.is_refreshed && token.outages.is_empty() {
-            token = UserToken { issued: now, ..UserToken::new(token.spec) };
-            self.emit(ProcessId::World, Trail::NONE, WorldFact::TokenRefreshed { user: Arc::clone(&user) });
-            self.schedule_fault(token.next_change(), FaultTask::Token(number));
-        } else if let Some((fault, trail)) = token.outages.last().copied().filter(|_| token.spec.is_refreshed) {
-            self.faults.add_impact(Some(fault), |impact| impact.orders += 1);
-            if token.failed_refresh.is_none() {
-                let cause = self.emit(ProcessId::World, trail, WorldFact::TokenRefreshFailed { user: Arc::clone(&user) });
-                token.failed_refresh = Some(Trail { cause, ..Trail::NONE });
-                self.schedule_fault(token.expiry(), FaultTask::Token(number));
+    /// Refreshes the token or reports its expiry. Does nothing if neither is due.
+    pub(super) fn update(&mut self, env: &mut SimEnv) {
+        if env.now < self.next_change() {
+            return;
+        }
+        let user = Arc::new(self.spec.user.clone());
+        if self.spec.is_refreshed && self.outages.is_empty() {
+            env.emit(ProcessId::World, Trail::NONE, WorldFact::TokenRefreshed { user: Arc::clone(&user) });
+            *self = Self::issue(self.number, self.spec.clone(), env);
+        } else if let Some((fault, trail)) = self.outages.last().copied().filter(|_| self.spec.is_refreshed) {
+            env.add_impact(Some(fault), |impact| impact.orders += 1);
+            if self.failed_refresh.is_none() {
+                let cause = env.emit(ProcessId::World, trail, WorldFact::TokenRefreshFailed { user: Arc::clone(&user) });
+                self.failed_refresh = Some(Trail { cause, ..Trail::NONE });
+                env.schedule_fault(self.expiry(), FaultTask::Token(self.number));
             }
         }
-        if now >= token.expiry() && !std::mem::replace(&mut token.is_expired, true) {
-            self.emit(ProcessId::World, token.failed_refresh.unwrap_or(Trail::NONE), WorldFact::TokenExpired { user });
-        }
-        if let Some(stored) = self.token_mut(number) {
-            *stored = token;
+        if env.now >= self.expiry() && !std::mem::replace(&mut self.is_expired, true) {
+            env.emit(ProcessId::World, self.failed_refresh.unwrap_or(Trail::NONE), WorldFact::TokenExpired { user });
         }
     }
 
-    pub(super) fn begin_token_outage(&mut self, fault: FaultIndex, user: &str, trail: Trail) {
-        let Some(number) = self.token_number(user) else { return };
-        self.token_mut(number).into_iter().for_each(|token| token.outages.push((fault, trail)));
+    pub(super) fn begin_outage(&mut self, fault: FaultIndex, trail: Trail) {
+        self.outages.push((fault, trail));
     }
 
-    pub(super) fn end_token_outage(&mut self, fault: FaultIndex, user: &str) {
-        let Some(number) = self.token_number(user) else { return };
-        self.token_mut(number).into_iter().for_each(|token| token.outages.retain(|(active, _)| *active != fault));
-        self.update_token(number);
+    pub(super) fn end_outage(&mut self, fault: FaultIndex, env: &mut SimEnv) {
+        self.outages.retain(|(active, _)| *active != fault);
+        self.update(env);
     }
 }

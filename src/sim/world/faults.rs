@@ -1,129 +1,134 @@
 //! Starts and ends faults.
 //!
 //! If a fault targets a role, the role is resolved against the latest committed metadata when the fault is injected. The fault then
-//! stays bound to those process incarnations until it ends. The individual kinds of faults are implemented in `lifecycle`, `links`,
-//! `answers`, `disks` and `shutdown`.
+//! stays bound to those process incarnations until it ends. The individual kinds of faults are implemented in `lifecycle`,
+//! `faults` and `transport`.
 //!
 //! Invariant: every fault emits an event when it starts and when it ends, and its impact is recorded.
 
 use std::sync::Arc;
 
-use super::disks::DiskFaultSpec;
-use super::links::{LinkEffect, LinkFault};
-use super::shutdown::RollingRestart;
-use super::targets::Targets;
-use super::{FaultRecord, FaultTask, is_random};
-use crate::event::{CrashKind, Fact, FaultFact, FaultIndex, WorldFact};
+use super::World;
+use crate::context::Effect;
+use crate::event::{ConnectionNumber, CrashKind, FaultFact, FaultIndex};
 use crate::ids::ProcessId;
-use crate::scenario::{FaultAction, FaultSpec, When};
-use crate::sim::chaos::{RETRY_INTERVAL, draw_crash_point, pinned_crash_point};
-use crate::sim::process::{PendingCrash, ProcessIndex};
-use crate::sim::world::World;
-use crate::time::{Duration, Instant, Trail};
+use crate::scenario::FaultAction;
+use crate::sim::chaos::{RETRY_INTERVAL, crash_point};
+use crate::sim::faults::shutdown::{CHECK_INTERVAL, RollingStep};
+use crate::sim::faults::targets::Targets;
+use crate::sim::faults::{FaultTask, is_random};
+use crate::sim::process::{Instance, PendingCrash, PendingInput, ProcessIndex};
+use crate::sim::transport::Inbound;
+use crate::time::Trail;
 
 impl World {
-    /// Adds a scripted fault.
-    pub(in crate::sim) fn add_fault(&mut self, spec: FaultSpec) -> FaultIndex {
-        let at = if let When::At(at) = spec.when { Some(at) } else { None };
-        let fault = self.faults.add(spec);
-        if let Some(at) = at {
-            self.schedule_fault(at, FaultTask::Strike(fault));
-        }
-        fault
-    }
-
-    /// Schedules the faults triggered by this event.
-    pub(in crate::sim) fn trigger_faults(&mut self, index: ProcessIndex, at: Instant, fact: &Fact) {
-        for due in self.faults.triggers.observe(index, self.slots[index].id, at, fact, &self.roles) {
-            // The process that emitted the triggering event has already run at this instant, so the fault fires at least 1 µs
-            // later.
-            self.schedule_fault(self.now.plus(due.delay.max(Duration(1))), FaultTask::Strike(due.fault));
-        }
-    }
-
     /// Returns a resolver that maps fault targets to the processes that currently match them.
     pub(crate) fn targets(&self) -> Targets<'_> {
-        Targets { setup: &self.setup, roles: &self.roles }
+        Targets { setup: &self.env.setup, roles: &self.env.roles }
     }
 
-    pub(in crate::sim) fn schedule_fault(&mut self, at: Instant, task: FaultTask) {
-        self.queue.push_fault(at, task.order(), task);
-    }
-
-    pub(in crate::sim) fn run_fault_task(&mut self, task: FaultTask) {
+    pub(super) fn run_fault_task(&mut self, task: FaultTask) {
+        let Self { transport, slots, env, .. } = self;
+        let mut reset = None;
         match task {
+            FaultTask::Expire(number) => transport.expire_certificate(number, env),
+            FaultTask::Token(number) => transport.update_token(number, env),
+            FaultTask::Retransmit(connection, way) => reset = transport.retransmit(connection, way, slots, env),
+            FaultTask::Connect(connection) => reset = transport.connect_again(connection, slots, env),
+            FaultTask::Answer(connection) => self.send_late_answer(connection),
             FaultTask::Strike(fault) => self.strike(fault),
             FaultTask::Heal(fault) => self.heal(fault),
             FaultTask::Restart(fault, index) => self.restart_after_shutdown(fault, index),
             FaultTask::Flap(fault) => self.flap(fault),
             FaultTask::ContinueRolling(fault) => self.continue_rolling_restart(fault, Trail::NONE),
-            FaultTask::Expire(number) => self.expire_certificate(number),
-            FaultTask::Token(number) => self.update_token(number),
-            FaultTask::Draw => self.draw_fault(),
-            FaultTask::Retransmit(connection, way) => self.retransmit(connection, way),
-            FaultTask::Connect(connection) => self.connect_again(connection),
-            FaultTask::Answer(connection) => self.send_late_answer(connection),
+            FaultTask::Draw => {
+                if let Some(fault) = self.chaos.draw(&mut self.faults, slots, env) {
+                    self.strike(fault);
+                }
+            }
         }
+        let Self { transport, slots, env, outside, .. } = self;
+        match reset {
+            Some(Inbound::Process(flight)) => slots[flight.to].deliver_after_faults(PendingInput::Message(flight), env),
+            Some(Inbound::Outside(flight)) => outside.receive(flight, transport, env),
+            None => {}
+        }
+    }
+
+    /// Sends a response whose injected delay has expired.
+    fn send_late_answer(&mut self, connection: ConnectionNumber) {
+        let Some((server, outgoing)) = self.transport.take_late_answer(connection) else { return };
+        let slot = &mut self.slots[server];
+        if slot.pauses > 0 {
+            // A paused process cannot send, so add the response to the process's pending effects. The response is sent when the
+            // process resumes.
+            slot.is_busy = true;
+            slot.pending_effects.push(Effect::Send(outgoing));
+            return;
+        }
+        let readable = self.transport.send(server, outgoing, &self.slots, &mut self.env);
+        self.slots[server].queue_requests(readable);
+        self.slots[server].wake(&mut self.env);
     }
 
     fn strike(&mut self, fault: FaultIndex) {
         let spec = Arc::clone(&self.faults[fault].spec);
         if self.targets().has_no_target(&spec.action) {
-            self.faults.add_impact(Some(fault), |impact| impact.was_missed = true);
-            self.emit(ProcessId::World, Trail::NONE, FaultFact::FaultMissed { fault });
+            self.env.add_impact(Some(fault), |impact| impact.was_missed = true);
+            self.env.emit(ProcessId::World, Trail::NONE, FaultFact::FaultMissed { fault });
             return;
         }
         // Resolve the affected processes and links before changing anything, because a crash could change which process has a
         // targeted role.
         let targets = self.targets().resolve_all(spec.action.victims());
         let link_fault = self.targets().link_fault(fault, &spec.action);
-        let target = if let [only] = targets.as_slice() { Some(self.id(*only)) } else { None };
-        let struck = self.emit(ProcessId::World, Trail::NONE, FaultFact::FaultStruck { fault, target });
-        let record = &mut self.faults[fault];
-        record.struck = Some(self.now);
-        record.victims = targets.iter().map(|index| self.slots.instance(*index)).collect();
+        let target = if let [only] = targets.as_slice() { Some(self.env.id(*only)) } else { None };
+        let struck = self.env.emit(ProcessId::World, Trail::NONE, FaultFact::FaultStruck { fault, target });
+        self.faults[fault].begin(&targets, &self.slots, self.env.now);
         let trail = Trail { cause: struck, ..Trail::NONE };
         match &spec.action {
-            FaultAction::RollingRestart { between, .. } => {
-                record.rolling = RollingRestart::new(targets, *between);
-                return self.continue_rolling_restart(fault, trail);
+            FaultAction::RollingRestart { .. } => return self.continue_rolling_restart(fault, trail),
+            FaultAction::Security(action) => {
+                if let Some(command) = self.transport.begin_security_fault(fault, action, trail, &mut self.env) {
+                    self.chaos.order(Some(fault), command, &mut self.slots, &mut self.env);
+                }
             }
-            FaultAction::Security(action) => self.begin_security_fault(fault, action, trail),
-            FaultAction::Order(command) => self.give_order(fault, command.clone()),
-            FaultAction::Answer(answer) => self.network.answers.begin(fault, answer),
+            FaultAction::Order(command) => self.chaos.order(Some(fault), command.clone(), &mut self.slots, &mut self.env),
+            FaultAction::Answer(answer) => self.transport.begin_answer_fault(fault, answer),
             action => targets.into_iter().for_each(|index| self.strike_process(fault, index, action, trail)),
         }
         if let Some(link_fault) = link_fault {
-            self.begin_link_fault(link_fault, trail);
+            self.transport.begin_link_fault(link_fault, trail, &mut self.env);
         }
         if let FaultAction::Flap { every, .. } = &spec.action {
-            self.schedule_fault(self.now.plus(*every), FaultTask::Flap(fault));
+            self.env.schedule_fault(self.env.now.plus(*every), FaultTask::Flap(fault));
         }
-        // For a controlled shutdown, `lasts` is measured from the exit of each process (see `schedule_restart`).
+        // For a controlled shutdown, `lasts` is measured from the exit of each process (see `schedule_restarts`).
         let lasts = spec.lasts.filter(|_| !matches!(spec.action, FaultAction::ShutDown { .. }));
         if let Some(lasts) = lasts {
-            self.schedule_fault(self.now.plus(lasts), FaultTask::Heal(fault));
+            self.env.schedule_fault(self.env.now.plus(lasts), FaultTask::Heal(fault));
         }
     }
 
     fn strike_process(&mut self, fault: FaultIndex, index: ProcessIndex, action: &FaultAction, trail: Trail) {
+        let (slot, env) = (&mut self.slots[index], &mut self.env);
         match action {
-            FaultAction::Crash { kind, .. } => self.begin_crash(fault, index, *kind, trail),
+            FaultAction::Crash { kind, .. } => match crash_point(fault, slot.id, &mut env.choices) {
+                last_effect @ 1.. if slot.is_up => slot.pending_crash = Some(PendingCrash { fault, kind: *kind, last_effect }),
+                _ => self.crash(index, *kind, Some(fault), trail),
+            },
             FaultAction::Restart { .. } => {
-                if !self.slots[index].is_up {
+                if !slot.is_up {
                     self.restart(index, Some(fault), trail);
-                    self.faults.add_impact(Some(fault), |impact| impact.started += 1);
+                    self.env.add_impact(Some(fault), |impact| impact.started += 1);
                 }
             }
-            FaultAction::Pause { .. } => self.pause(index, trail),
-            FaultAction::ClockJump { by_us, .. } => self.jump_clock(index, *by_us, Some(fault), trail),
-            FaultAction::ClockDrift { ppm, .. } => self.drift_clock(index, *ppm, Some(fault), trail),
-            FaultAction::ShutDown { .. } => self.request_shutdown(fault, index, trail),
-            FaultAction::Disk { fault: kind, file, times, stall, .. } => {
-                let spec = DiskFaultSpec { kind: *kind, file: file.as_ref(), times: *times, stall: *stall };
-                self.begin_disk_fault(fault, index, spec);
-            }
-            FaultAction::LoseFile { file, .. } => self.lose_files(fault, index, file, trail),
+            FaultAction::Pause { .. } => slot.pause(trail, env),
+            FaultAction::ClockJump { by_us, .. } => slot.jump_clock(*by_us, Some(fault), trail, env),
+            FaultAction::ClockDrift { ppm, .. } => slot.drift_clock(*ppm, Some(fault), trail, env),
+            FaultAction::ShutDown { .. } => slot.request_shutdown(fault, trail, env),
+            FaultAction::Disk { .. } => slot.begin_disk_fault(fault, action, env),
+            FaultAction::LoseFile { file, .. } => slot.lose_files(fault, file, trail, env),
             FaultAction::RollingRestart { .. } | FaultAction::Order(_) | FaultAction::Answer(_) | FaultAction::Security(_) => {}
             // These faults affect links rather than processes.
             FaultAction::Cut { .. }
@@ -136,8 +141,7 @@ impl World {
     }
 
     fn heal(&mut self, fault: FaultIndex) {
-        let FaultRecord { spec, victims, struck, .. } = &self.faults[fault];
-        let (spec, mut victims, struck) = (Arc::clone(spec), victims.clone(), *struck);
+        let (spec, mut victims) = (Arc::clone(&self.faults[fault].spec), self.faults[fault].victims.clone());
         if let FaultAction::Disk { .. } = spec.action {
             // A disk fault survives restarts, so it applies to whichever incarnation is using the disk now.
             victims.iter_mut().for_each(|victim| *victim = self.slots.instance(victim.index));
@@ -147,39 +151,38 @@ impl World {
             self.retire_disks(fault, &victims);
             // Keep the server down while its lost replicas are still in sync according to the committed metadata (see
             // `chaos::bounds`).
-            if !self.may_restart(fault, victims.first().copied()) {
-                return self.schedule_fault(self.now.plus(RETRY_INTERVAL), FaultTask::Heal(fault));
+            if victims.first().is_some_and(|first| !self.chaos.may_restart(fault, *first, &mut self.slots, &mut self.env)) {
+                return self.env.schedule_fault(self.env.now.plus(RETRY_INTERVAL), FaultTask::Heal(fault));
             }
         }
-        self.faults[fault].is_over = true;
-        let target = if let [only] = victims.as_slice() { Some(self.id(only.index)) } else { None };
-        let healed = self.emit(ProcessId::World, Trail::NONE, FaultFact::FaultHealed { fault, target });
+        let span = self.faults[fault].end(self.env.now);
+        let target = if let [only] = victims.as_slice() { Some(self.env.id(only.index)) } else { None };
+        let healed = self.env.emit(ProcessId::World, Trail::NONE, FaultFact::FaultHealed { fault, target });
         let trail = Trail { cause: healed, ..Trail::NONE };
-        let span = self.now.since(struck.unwrap_or(self.now));
         for victim in victims {
             let index = victim.index;
-            let is_up = self.slots[index].is_up;
             // If another fault has restarted the process in the meantime, this fault must not affect the new incarnation.
             let is_current = self.slots.is_current(victim);
+            let (slot, env) = (&mut self.slots[index], &mut self.env);
+            let is_up = slot.is_up;
             match &spec.action {
                 FaultAction::Crash { .. } if is_current && !is_up => {
-                    self.faults.add_impact(Some(fault), |impact| impact.stopped = impact.stopped.plus(span));
+                    env.add_impact(Some(fault), |impact| impact.stopped = impact.stopped.plus(span));
                     self.restart(index, Some(fault), trail);
                 }
                 FaultAction::Crash { .. } => {
                     // If the process handled no input during the fault, its crash is still pending and must be canceled.
-                    let slot = &mut self.slots[index];
                     slot.pending_crash = slot.pending_crash.filter(|crash| crash.fault != fault);
                 }
                 FaultAction::Pause { .. } if is_current && is_up => {
-                    self.faults.add_impact(Some(fault), |impact| impact.stopped = impact.stopped.plus(span));
-                    self.resume(index, trail);
+                    env.add_impact(Some(fault), |impact| impact.stopped = impact.stopped.plus(span));
+                    slot.resume(trail, env);
                 }
                 // Clocks belong to the hardware, so restore them even if the process has restarted or is down.
-                FaultAction::ClockJump { by_us, .. } => self.jump_clock(index, by_us.saturating_neg(), None, trail),
-                FaultAction::ClockDrift { .. } => self.drift_clock(index, self.setup.first_drift(index), None, trail),
+                FaultAction::ClockJump { by_us, .. } => slot.jump_clock(by_us.saturating_neg(), None, trail, env),
+                FaultAction::ClockDrift { .. } => slot.drift_clock(env.setup.first_drift(index), None, trail, env),
                 FaultAction::Disk { .. } => {
-                    self.end_disk_fault(fault, index);
+                    slot.end_disk_fault(fault);
                     // A broker halts when its disk fails. After a random disk fault, the simulator restarts the broker
                     // automatically. After a scripted disk fault, the scenario must restart the broker.
                     if is_random(fault) && !is_up && !self.faults.holds_down(self.slots.instance(index)) {
@@ -189,24 +192,13 @@ impl World {
                 _ => {}
             }
         }
-        self.end_link_fault(fault, trail);
-        if let FaultAction::Security(action) = &spec.action {
-            self.end_security_fault(fault, action);
+        self.transport.end_link_fault(fault, trail, &mut self.env);
+        self.transport.end_answer_fault(fault);
+        if let FaultAction::Security(action) = &spec.action
+            && let Some(command) = self.transport.end_security_fault(fault, action, &mut self.env)
+        {
+            self.chaos.order(Some(fault), command, &mut self.slots, &mut self.env);
         }
-        if let FaultAction::Answer(_) = &spec.action {
-            self.network.answers.end(fault);
-        }
-    }
-
-    /// Repairs the links affected by a fault. Returns `false` if the fault is not currently affecting any links.
-    fn end_link_fault(&mut self, fault: FaultIndex, trail: Trail) -> bool {
-        let Some(ended) = self.network.faults.end(fault) else { return false };
-        if ended.effect == LinkEffect::Cut {
-            for (from, to) in ended.links() {
-                self.emit(ProcessId::World, trail, FaultFact::LinkHealed { fault, from: self.id(from), to: self.id(to) });
-            }
-        }
-        true
     }
 
     /// Toggles the links of a flapping fault between failed and healthy.
@@ -216,49 +208,64 @@ impl World {
         if self.faults[fault].is_over {
             return;
         }
-        if !self.end_link_fault(fault, Trail::NONE)
+        if !self.transport.end_link_fault(fault, Trail::NONE, &mut self.env)
             && let Some(link_fault) = self.targets().link_fault(fault, &spec.action)
         {
-            self.begin_link_fault(link_fault, Trail::NONE);
+            self.transport.begin_link_fault(link_fault, Trail::NONE, &mut self.env);
         }
-        self.schedule_fault(self.now.plus(*every), FaultTask::Flap(fault));
+        self.env.schedule_fault(self.env.now.plus(*every), FaultTask::Flap(fault));
     }
 
-    fn begin_link_fault(&mut self, link_fault: LinkFault, trail: Trail) {
-        if link_fault.effect == LinkEffect::Cut {
-            for (from, to) in link_fault.links() {
-                let fact = FaultFact::LinkCut { fault: link_fault.fault, from: self.id(from), to: self.id(to) };
-                self.emit(ProcessId::World, trail, fact);
+    /// Restarts a process after a controlled shutdown. The fault ends when all of its targets have restarted.
+    fn restart_after_shutdown(&mut self, fault: FaultIndex, index: ProcessIndex) {
+        let Some(victim) = self.faults[fault].victims.iter().copied().find(|victim| victim.index == index) else { return };
+        // The broker may have crashed and lost data during its shutdown.
+        if is_random(fault) && !self.chaos.may_restart(fault, victim, &mut self.slots, &mut self.env) {
+            return self.env.schedule_fault(self.env.now.plus(RETRY_INTERVAL), FaultTask::Restart(fault, index));
+        }
+        // Another fault may already have restarted the process.
+        let is_down = !self.slots[index].is_up && self.slots.is_current(victim);
+        let record = &mut self.faults[fault];
+        record.note_return();
+        let mut trail = Trail::NONE;
+        if record.is_over {
+            let target = if record.victims.len() == 1 { Some(self.slots[index].id) } else { None };
+            let healed = self.env.emit(ProcessId::World, Trail::NONE, FaultFact::FaultHealed { fault, target });
+            trail = Trail { cause: healed, ..Trail::NONE };
+        }
+        if is_down {
+            self.restart(index, Some(fault), trail);
+            self.env.add_impact(Some(fault), |impact| impact.started += 1);
+        }
+    }
+
+    /// Advances a rolling restart if its next step is due.
+    fn continue_rolling_restart(&mut self, fault: FaultIndex, trail: Trail) {
+        let mut wait = CHECK_INTERVAL;
+        match self.faults[fault].rolling.next_step(&self.slots, &self.env) {
+            RollingStep::ShutDown(index) => self.slots[index].request_shutdown(fault, trail, &mut self.env),
+            RollingStep::Start(index) => {
+                self.restart(index, Some(fault), trail);
+                self.env.add_impact(Some(fault), |impact| impact.started += 1);
+            }
+            RollingStep::Wait(time) => wait = time,
+            RollingStep::End => {
+                self.faults[fault].end(self.env.now);
+                self.env.emit(ProcessId::World, trail, FaultFact::FaultHealed { fault, target: None });
+                return;
             }
         }
-        self.network.faults.begin(link_fault);
+        self.env.schedule_fault(self.env.now.plus(wait), FaultTask::ContinueRolling(fault));
     }
 
-    fn jump_clock(&mut self, index: ProcessIndex, by_us: i64, fault: Option<FaultIndex>, trail: Trail) {
-        let slot = &mut self.slots[index];
-        slot.clock.jump(by_us);
-        slot.clock_fault = fault;
-        self.emit(self.id(index), trail, WorldFact::ClockJumped { by_us });
-    }
-
-    fn drift_clock(&mut self, index: ProcessIndex, drift_ppm: i32, fault: Option<FaultIndex>, trail: Trail) {
-        let slot = &mut self.slots[index];
-        slot.clock.drift(self.now, drift_ppm);
-        slot.clock_fault = fault;
-        let offset_us = slot.clock.offset_us(self.now);
-        self.emit(self.id(index), trail, WorldFact::ClockSet { offset_us, drift_ppm });
-        // Deadlines use the process's local clock, so a change in drift moves them in global simulated time.
-        self.set_deadline_timer(index, self.now);
-    }
-
-    /// Crashes a process. A random fault may postpone the crash until the process is partway through handling its next input.
-    fn begin_crash(&mut self, fault: FaultIndex, index: ProcessIndex, kind: CrashKind, trail: Trail) {
-        // A scripted crash happens exactly at its scheduled time, unless a pinned choice postpones it.
-        let draw = if is_random(fault) { draw_crash_point } else { pinned_crash_point };
-        let last_effect = draw(&mut self.choices, self.slots[index].id);
-        if last_effect == 0 || !self.slots[index].is_up {
-            return self.crash(index, kind, Some(fault), trail);
+    /// When a random disk fault ends, powers off the servers whose disks may have lost data because of that fault.
+    fn retire_disks(&mut self, fault: FaultIndex, victims: &[Instance]) {
+        for victim in victims.iter().copied() {
+            self.slots[victim.index].end_disk_fault(fault);
+            let slot = &self.slots[victim.index];
+            if slot.is_up && self.slots.is_current(victim) && slot.suspected_loss.is_some() {
+                self.crash(victim.index, CrashKind::Power, Some(fault), Trail::NONE);
+            }
         }
-        self.slots[index].pending_crash = Some(PendingCrash { fault, kind, last_effect });
     }
 }

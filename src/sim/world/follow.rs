@@ -6,10 +6,10 @@
 
 use std::sync::Arc;
 
-use super::process::ProcessIndex;
-use super::world::World;
+use super::World;
 use crate::event::{ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, QuorumRole, RaftFact, ReplicaFact, TransactionFact};
 use crate::ids::ProcessId;
+use crate::sim::process::ProcessIndex;
 
 impl World {
     pub(super) fn follow(&mut self, index: ProcessIndex, event: &Event) {
@@ -17,8 +17,8 @@ impl World {
             Fact::Controller(fact) => self.follow_controller(fact),
             Fact::Raft(fact) => self.follow_quorum(index, fact),
             Fact::Client(fact) => self.follow_client(index, fact),
-            Fact::Transaction(TransactionFact::TransactionChanged { id, .. }) if !self.roles.has_transactional_id(id) => {
-                Arc::make_mut(&mut self.roles).add_transactional_id(id);
+            Fact::Transaction(TransactionFact::TransactionChanged { id, .. }) if !self.env.roles.has_transactional_id(id) => {
+                Arc::make_mut(&mut self.env.roles).add_transactional_id(id);
             }
             Fact::Group(_)
             | Fact::Transaction(_)
@@ -28,35 +28,35 @@ impl World {
             // No fault trigger depends on these events.
             Fact::Network(_) | Fact::Log(_) | Fact::Replica(_) | Fact::Fault(_) | Fact::World(_) => return,
         }
-        self.trigger_faults(index, event.at, &event.fact);
+        self.faults.trigger(index, event, &mut self.env);
     }
 
     fn follow_controller(&mut self, fact: &ControllerFact) {
         match fact {
             ControllerFact::TopicCreated { topic } => {
-                Arc::make_mut(&mut self.roles).create_topic(topic);
+                Arc::make_mut(&mut self.env.roles).create_topic(topic);
                 self.startup.note_topic(&topic.name);
                 self.startup.initial_logs.note_topic(topic);
             }
-            ControllerFact::TopicDeleted { topic } => Arc::make_mut(&mut self.roles).delete_topic(*topic),
+            ControllerFact::TopicDeleted { topic } => Arc::make_mut(&mut self.env.roles).delete_topic(*topic),
             ControllerFact::PartitionChanged { partition, now } => {
-                Arc::make_mut(&mut self.roles).change_partition(*partition, now);
+                Arc::make_mut(&mut self.env.roles).change_partition(*partition, now);
                 self.startup.initial_logs.note_partition(*partition, now);
             }
-            ControllerFact::BrokerFenced { broker, .. } => Arc::make_mut(&mut self.roles).set_fenced(*broker, true),
+            ControllerFact::BrokerFenced { broker, .. } => Arc::make_mut(&mut self.env.roles).set_fenced(*broker, true),
             ControllerFact::BrokerRegistered { broker, incarnation, .. } => {
                 // A newly registered broker stays fenced until its heartbeats show that it has caught up with the metadata
                 // (KIP-631).
-                Arc::make_mut(&mut self.roles).set_fenced(*broker, true);
-                let index = self.index_of(ProcessId::Broker(*broker));
+                Arc::make_mut(&mut self.env.roles).set_fenced(*broker, true);
+                let index = self.env.index_of(ProcessId::Broker(*broker));
                 let slot = &mut self.slots[index];
                 // The registration informs the controller of any unclean shutdown, so the committed metadata now reflects which
                 // replicas are reliable.
                 slot.has_lost_data = slot.has_lost_data && slot.incarnation != *incarnation;
             }
             ControllerFact::BrokerUnfenced { broker, .. } => {
-                Arc::make_mut(&mut self.roles).set_fenced(*broker, false);
-                let index = self.index_of(ProcessId::Broker(*broker));
+                Arc::make_mut(&mut self.env.roles).set_fenced(*broker, false);
+                let index = self.env.index_of(ProcessId::Broker(*broker));
                 let slot = &mut self.slots[index];
                 // The broker may have terminated before the record that unfences it was committed.
                 slot.is_unfenced = slot.is_up;
@@ -68,10 +68,10 @@ impl World {
     fn follow_client(&mut self, index: ProcessIndex, fact: &ClientFact) {
         match fact {
             ClientFact::PartitionsAssigned { group, partitions, .. } => {
-                let consumer = self.id(index);
-                Arc::make_mut(&mut self.roles).assign(group, partitions, consumer);
+                let consumer = self.env.id(index);
+                Arc::make_mut(&mut self.env.roles).assign(group, partitions, consumer);
             }
-            ClientFact::AdminAnswered { api: ApiKey::CreateTopics, code: Some(_) } if index == self.setup.admin() => {
+            ClientFact::AdminAnswered { api: ApiKey::CreateTopics, code: Some(_) } if index == self.env.setup.admin() => {
                 self.startup.abandon_topics();
             }
             _ => {}
@@ -79,21 +79,21 @@ impl World {
     }
 
     fn follow_quorum(&mut self, index: ProcessIndex, fact: &RaftFact) {
-        let process = self.id(index);
+        let process = self.env.id(index);
         match fact {
             RaftFact::QuorumLeaderElected { epoch } => {
-                Arc::make_mut(&mut self.roles).elect_controller(process, *epoch);
+                Arc::make_mut(&mut self.env.roles).elect_controller(process, *epoch);
                 self.slots[index].is_in_quorum = true;
             }
             RaftFact::QuorumRoleChanged { role, .. } => {
                 let slot = &mut self.slots[index];
                 slot.is_in_quorum = slot.is_in_quorum || matches!(role, QuorumRole::Leader | QuorumRole::Follower);
             }
-            RaftFact::VotersChanged { voters } => Arc::make_mut(&mut self.roles).change_voters(process, voters),
+            RaftFact::VotersChanged { voters } => Arc::make_mut(&mut self.env.roles).change_voters(process, voters),
             // Avoid calling `make_mut` when possible. Metadata commits are frequent, and `make_mut` copies `roles` whenever it is
             // shared with a clone of the simulation.
-            RaftFact::MetadataCommitted { end, .. } if self.roles.is_voter_change_pending() => {
-                Arc::make_mut(&mut self.roles).commit_voters(*end);
+            RaftFact::MetadataCommitted { end, .. } if self.env.roles.is_voter_change_pending() => {
+                Arc::make_mut(&mut self.env.roles).commit_voters(*end);
             }
             _ => {}
         }

@@ -6,28 +6,20 @@
 
 use std::sync::Arc;
 
-use super::process::{PendingInput, Process};
-use super::world::World;
-use crate::choice::{ChoiceKind, Odds, Subject};
+use super::World;
 use crate::context::{Command, ServiceCall, ServiceReply};
 use crate::event::{ClientFact, CrashKind};
 use crate::ids::{Incarnation, ProcessId};
 use crate::node::Node;
+use crate::sim::process::{PendingInput, Process};
 use crate::time::{Duration, Instant, Timestamp, Trail};
-
-/// The `Subject` ID that identifies random choices about messages to and from a dependency. This ID does not collide with any Kafka
-/// API key.
-const DEPENDENCY: u64 = 3_000;
 
 impl World {
     /// Passes a call from a service to one of its clients. The call is lost if the process is down.
     pub fn call(&mut self, service: ProcessId, call: ServiceCall) {
-        let index = self.index_of(service);
-        let slot = &mut self.slots[index];
+        let slot = &mut self.slots[self.env.index_of(service)];
         if slot.is_up {
-            slot.inbox.push_back(PendingInput::Command(Command::Service(Box::new(call))));
-            // Go through the event queue, so that faults scheduled for this instant fire first.
-            self.take_waiting_input(index);
+            slot.deliver_after_faults(PendingInput::Command(Command::Service(Box::new(call))), &mut self.env);
         }
     }
 
@@ -39,14 +31,14 @@ impl World {
     /// Returns the current incarnation of a process, or `None` if the process is down.
     #[must_use]
     pub fn life(&self, process: ProcessId) -> Option<Incarnation> {
-        let slot = &self.slots[self.index_of(process)];
+        let slot = &self.slots[self.env.index_of(process)];
         Some(slot.incarnation).filter(|_| slot.is_up)
     }
 
     /// Returns whether a fault has paused the process.
     #[must_use]
     pub fn is_paused(&self, process: ProcessId) -> bool {
-        self.slots[self.index_of(process)].pauses > 0
+        self.slots[self.env.index_of(process)].pauses > 0
     }
 
     /// Returns whether every running broker has all of the given topics in its metadata.
@@ -59,19 +51,19 @@ impl World {
     /// Returns the monotonic and wall clock readings of a process. The monotonic clock starts at 0 in each incarnation.
     #[must_use]
     pub fn clocks(&self, process: ProcessId) -> (Instant, Timestamp) {
-        let clock = &self.slots[self.index_of(process)].clock;
-        (clock.mono(self.now), clock.wall(self.now))
+        let clock = &self.slots[self.env.index_of(process)].clock;
+        (clock.mono(self.env.now), clock.wall(self.env.now))
     }
 
     /// Returns the simulated time at which a process's monotonic clock reads `mono`.
     #[must_use]
     pub fn time_at(&self, process: ProcessId, mono: Instant) -> Instant {
-        self.slots[self.index_of(process)].clock.true_time(mono)
+        self.slots[self.env.index_of(process)].clock.true_time(mono)
     }
 
     /// Terminates a service whose application code has exited, optionally with an error.
     pub fn end_service(&mut self, service: ProcessId, error: Option<String>) {
-        let index = self.index_of(service);
+        let index = self.env.index_of(service);
         if self.slots[index].is_up {
             self.exit(index, error, Trail::NONE);
         }
@@ -79,7 +71,7 @@ impl World {
 
     /// Kills a service that did not exit after a shutdown request.
     pub fn kill_service(&mut self, service: ProcessId) {
-        let index = self.index_of(service);
+        let index = self.env.index_of(service);
         if self.slots[index].is_up {
             self.crash(index, CrashKind::Process, None, Trail::NONE);
         }
@@ -88,8 +80,8 @@ impl World {
     /// Returns whether a server's host rejects connections, because the server's process has ended while the host is running.
     #[must_use]
     pub fn refuses_connections(&self, server: ProcessId) -> bool {
-        let index = self.index_of(server);
-        !self.slots[index].is_up && !self.is_silent(index)
+        let slot = &self.slots[self.env.index_of(server)];
+        !slot.is_up && !slot.is_silent()
     }
 
     /// Returns the servers that are running.
@@ -103,29 +95,18 @@ impl World {
     /// Applies the network faults to a message between a service and one of its dependencies. Returns the delay that the faults add,
     /// or `None` if the message is lost and must be retransmitted.
     pub fn carry_to_dependency(&mut self, from: ProcessId, to: ProcessId) -> Option<Duration> {
-        let (sender, receiver, subject) = (self.index_of(from), self.index_of(to), Subject::link(from, to, DEPENDENCY));
-        let faults = self.network.faults.for_message(sender, receiver, None);
-        let cut = self.network.faults.cut(sender, receiver);
-        let is_lost = |(_, ppm): &(_, u32)| self.choices.choose(ChoiceKind::Loss, subject, Odds::Chance { ppm: *ppm }) == 1;
-        if let Some(fault) = cut.or_else(|| faults.loss.filter(is_lost).map(|(fault, _)| fault)) {
-            self.faults.add_impact(Some(fault), |impact| impact.held += 1);
-            return None;
-        }
-        let Some((fault, by)) = faults.delay else { return Some(Duration::ZERO) };
-        self.faults.add_impact(Some(fault), |impact| impact.delayed += 1);
-        let odds = Odds::Range { low: 0, high: faults.jitter.0, quiet: faults.jitter.0 / 2 };
-        Some(by.plus(Duration(self.choices.choose(ChoiceKind::Delay, subject, odds))))
+        self.transport.carry_to_dependency(from, to, &mut self.env)
     }
 
     /// Emits the event for a request that a dependency has executed for the service `by`.
     #[track_caller]
     pub fn note_dependency_call(&mut self, dependency: ProcessId, by: &str) {
-        self.emit(dependency, Trail::NONE, ClientFact::DependencyCalled { by: Arc::new(by.to_owned()) });
+        self.env.emit(dependency, Trail::NONE, ClientFact::DependencyCalled { by: Arc::new(by.to_owned()) });
     }
 
     /// Emits a service's log line as an event.
     #[track_caller]
     pub fn log(&mut self, service: ProcessId, line: String) {
-        self.emit(service, Trail::NONE, ClientFact::ServiceLogged { line: Arc::new(line) });
+        self.env.emit(service, Trail::NONE, ClientFact::ServiceLogged { line: Arc::new(line) });
     }
 }

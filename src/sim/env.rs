@@ -1,0 +1,64 @@
+//! What every part of the simulator shares: the time, the event queue, random choices, the event log and the cluster's roles.
+//!
+//! A [`SimEnv`] is to the parts of `World` what a `Context` is to a state machine. It holds no process, connection or active fault.
+
+use std::sync::Arc;
+use tribunal_model::sorted::SortedMap;
+
+use super::effect::Impact;
+use super::event_log::EventLog;
+use super::faults::FaultTask;
+use super::process::ProcessIndex;
+use super::queue::EventQueue;
+use super::roles::Roles;
+use super::setup::Setup;
+use crate::choice::Choices;
+use crate::event::{Fact, FaultIndex};
+use crate::ids::{ProcessId, Step};
+use crate::time::{Instant, Trail};
+
+#[derive(Clone, Debug)]
+pub(super) struct SimEnv {
+    pub setup: Arc<Setup>,
+    pub now: Instant,
+    pub queue: EventQueue,
+    pub choices: Choices,
+    pub events: EventLog,
+    pub roles: Arc<Roles>,
+    impacts: SortedMap<FaultIndex, Impact>,
+}
+
+impl SimEnv {
+    pub fn new(setup: Arc<Setup>, choices: Choices) -> Self {
+        let (queue, roles) = (EventQueue::new(setup.ids()), Arc::new(Roles::new(setup.first_voters())));
+        Self { setup, now: Instant::ZERO, queue, choices, events: EventLog::new(), roles, impacts: SortedMap::new() }
+    }
+
+    pub fn id(&self, index: ProcessIndex) -> ProcessId {
+        self.setup.id(index)
+    }
+
+    pub fn index_of(&self, process: ProcessId) -> ProcessIndex {
+        self.setup.index_of(process)
+    }
+
+    #[track_caller]
+    pub fn emit(&mut self, process: ProcessId, trail: Trail, fact: impl Into<Fact>) -> Step {
+        self.events.emit(self.now, process, trail, fact.into())
+    }
+
+    pub fn schedule_fault(&mut self, at: Instant, task: FaultTask) {
+        self.queue.push_fault(at, task.order(), task);
+    }
+
+    /// Updates the recorded impact of a fault. Does nothing if `fault` is `None`.
+    pub fn add_impact(&mut self, fault: Option<FaultIndex>, change: impl FnOnce(&mut Impact)) {
+        if let Some(fault) = fault {
+            change(self.impacts.entry(fault).or_default());
+        }
+    }
+
+    pub fn impact(&self, fault: FaultIndex) -> Impact {
+        self.impacts.get(&fault).copied().unwrap_or_default()
+    }
+}

@@ -1,0 +1,145 @@
+//! The simulated network, which carries each message from its sender to its receiver as TCP does.
+//!
+//! The [`Transport`] owns all connections and every message that is waiting on one. It emits the network's events and schedules
+//! arrivals and retransmissions, but it never changes a process. When a process must act, a method returns an effect, such as a
+//! [`Inbound`], and `World` applies that effect.
+//!
+//! * `network` stores the connections, and `delivery` follows a message from its sender to its receiver.
+//! * `retransmission` and `connecting` model TCP's behavior under network faults.
+//! * `handshakes` and `tokens` authenticate connections.
+//! * `answers` applies response faults.
+
+mod answers;
+mod connecting;
+mod delivery;
+mod handshakes;
+mod network;
+mod retransmission;
+mod tokens;
+
+use std::sync::Arc;
+use tribunal_model::sorted::SortedMap;
+
+use self::handshakes::Handshakes;
+pub(super) use self::handshakes::first_records;
+pub(super) use self::network::Flight;
+pub(super) use self::retransmission::Way;
+use super::env::SimEnv;
+use super::faults::links::{LinkFault, LinkFaults};
+use super::process::ProcessIndex;
+use crate::choice::{ChoiceKind, Odds, Subject};
+use crate::context::{Message, Outgoing};
+use crate::event::{ConnectionNumber, DropReason, FaultFact, FaultIndex, GroupId, MemberId, Purpose};
+use crate::ids::{ProcessId, Step};
+use crate::scenario::Scenario;
+use crate::security::Peer;
+use crate::time::{Duration, Trail};
+
+/// The `Subject` ID that identifies random choices about messages to and from a dependency. This ID does not collide with any Kafka
+/// API key.
+const DEPENDENCY: u64 = 3_000;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Transport {
+    network: network::Network,
+    /// The retransmission state for each connection and direction in which a message was lost.
+    recoveries: SortedMap<(ConnectionNumber, Way), retransmission::Recovery>,
+    /// The connections that are still being established.
+    attempts: SortedMap<ConnectionNumber, connecting::Attempt>,
+    /// The number of consecutive connection setup timeouts for each combination of client, server and purpose.
+    setup_failures: SortedMap<(ProcessIndex, ProcessIndex, Purpose), u32>,
+    links: LinkFaults,
+    answers: answers::AnswerFaults,
+    /// The authentication state, which is boxed because most runs do not enable security.
+    handshakes: Option<Box<Handshakes>>,
+}
+
+/// The reason why messages are blocked, and the fault that is responsible, if any.
+type Obstacle = (DropReason, Option<FaultIndex>);
+
+/// A message that has reached its receiver, which has not read it yet.
+pub(super) enum Inbound {
+    Process(Arc<Flight>),
+    /// A response or a reset for an external client.
+    Outside(Arc<Flight>),
+}
+
+/// The messages that a terminated process has not sent, and those that it has not read.
+pub(super) type Unfinished = (Vec<Outgoing>, Vec<Arc<Flight>>);
+
+/// The result of reading a request from a connection.
+#[allow(clippy::large_enum_variant, reason = "nearly every request is accepted, and a box would allocate for each one")]
+pub(super) enum Admission {
+    /// The state machine handles the request. The values are the request, its causes and the identity of its client.
+    Accepted(Message, Trail, Option<Arc<Peer>>),
+    /// The connection failed authentication, so the request was dropped.
+    Unauthenticated,
+    Rejected(Rejection),
+}
+
+/// What a server must do after a response fault has sent an error response on its behalf.
+pub(super) struct Rejection {
+    /// The step of the `RequestRefused` event.
+    pub cause: Step,
+    /// The group members that the broker must remove before it reads any other request.
+    pub removed: Vec<(GroupId, MemberId)>,
+    /// The requests that were waiting for the response.
+    pub readable: Vec<Arc<Flight>>,
+}
+
+impl Transport {
+    pub fn new(scenario: &Scenario, seed: u64, env: &mut SimEnv) -> Self {
+        let network = network::Network::new(env.setup.indexes().count());
+        Self { network, handshakes: Handshakes::new(scenario, seed, env), ..Self::default() }
+    }
+
+    /// Extends the network to the given number of processes.
+    pub fn grow(&mut self, processes: usize) {
+        self.network.grow(processes);
+    }
+
+    /// Returns whether the client's end of a connection is open.
+    pub fn is_open(&self, connection: ConnectionNumber) -> bool {
+        self.network.get(connection).is_some_and(|known| known.is_open)
+    }
+
+    pub fn links(&self) -> &LinkFaults {
+        &self.links
+    }
+
+    /// Returns the authentication state, or `None` if security is disabled.
+    pub fn handshakes(&self) -> Option<&Handshakes> {
+        self.handshakes.as_deref()
+    }
+
+    pub fn begin_link_fault(&mut self, link_fault: LinkFault, trail: Trail, env: &mut SimEnv) {
+        for (from, to) in link_fault.cut_links() {
+            env.emit(ProcessId::World, trail, FaultFact::LinkCut { fault: link_fault.fault, from: env.id(from), to: env.id(to) });
+        }
+        self.links.begin(link_fault);
+    }
+
+    /// Repairs the links affected by a fault. Returns `false` if the fault is not currently affecting any links.
+    pub fn end_link_fault(&mut self, fault: FaultIndex, trail: Trail, env: &mut SimEnv) -> bool {
+        let Some(ended) = self.links.end(fault) else { return false };
+        for (from, to) in ended.cut_links() {
+            env.emit(ProcessId::World, trail, FaultFact::LinkHealed { fault, from: env.id(from), to: env.id(to) });
+        }
+        true
+    }
+
+    /// Returns the delay that link faults add to a message between a service and a dependency, or `None` if the message is lost.
+    pub fn carry_to_dependency(&mut self, from: ProcessId, to: ProcessId, env: &mut SimEnv) -> Option<Duration> {
+        let (sender, receiver, subject) = (env.index_of(from), env.index_of(to), Subject::link(from, to, DEPENDENCY));
+        let (faults, cut) = (self.links.for_message(sender, receiver, None), self.links.cut(sender, receiver));
+        let is_lost = |(_, ppm): &(_, u32)| env.choices.choose(ChoiceKind::Loss, subject, Odds::Chance { ppm: *ppm }) == 1;
+        if let Some(fault) = cut.or_else(|| faults.loss.filter(is_lost).map(|(fault, _)| fault)) {
+            env.add_impact(Some(fault), |impact| impact.held += 1);
+            return None;
+        }
+        let Some((fault, by)) = faults.delay else { return Some(Duration::ZERO) };
+        env.add_impact(Some(fault), |impact| impact.delayed += 1);
+        let odds = Odds::Range { low: 0, high: faults.jitter.0, quiet: faults.jitter.0 / 2 };
+        Some(by.plus(Duration(env.choices.choose(ChoiceKind::Delay, subject, odds))))
+    }
+}
