@@ -45,14 +45,14 @@ use crate::error::StorageError;
 use crate::event::{DiskFault, FaultIndex};
 use crate::files::{FileName, FilePath, Folder};
 use crate::time::{Duration, Timestamp};
-use entries::{Entries, Operation};
-use faults::{DiskCall, DiskRules, Strike};
+use entries::{DirectoryChange, DirectoryEntries};
+use faults::{CallFault, DiskCall, DiskRules};
 use file::DiskFile;
 
 /// A server's simulated disk. Clones share each directory until one of the clones modifies it.
 #[derive(Clone, Debug, Default)]
 pub struct SimDisk {
-    folders: SortedMap<Folder, Arc<Entries>>,
+    folders: SortedMap<Folder, Arc<DirectoryEntries>>,
     /// The subdirectory operations performed since the last sync of the enclosing log directory.
     unsynced: Vec<FolderOperation>,
     calls: Calls,
@@ -160,7 +160,7 @@ impl SimDisk {
     }
 
     /// Returns the entries of a directory, creating the directory if it does not exist.
-    fn make_folder(&mut self, folder: Folder) -> &mut Entries {
+    fn make_folder(&mut self, folder: Folder) -> &mut DirectoryEntries {
         let unsynced = &mut self.unsynced;
         let entries = self.folders.entry(folder).or_insert_with(|| {
             // Record a directory creation only for a partition directory. Log directories exist from the start of the run, and the
@@ -174,7 +174,7 @@ impl SimDisk {
     }
 
     /// Returns the fault that makes this call fail, if any. A stall only adds latency and does not fail the call.
-    fn strike(&mut self, call: DiskCall, file: FilePath) -> Option<Strike> {
+    fn strike(&mut self, call: DiskCall, file: FilePath) -> Option<CallFault> {
         if self.faults.is_quiet() {
             return None;
         }
@@ -254,7 +254,7 @@ impl Disk for SimDisk {
         // Keep the replaced file until the directory is synced, because a power failure could still undo the rename.
         let replaced = entries.put(to.name, file);
         self.used -= replaced.as_ref().map_or(0, DiskFile::length);
-        entries.unsynced.push(Operation::Renamed { from: from.name, to: to.name, replaced });
+        entries.unsynced.push(DirectoryChange::Renamed { from: from.name, to: to.name, replaced });
         Ok(())
     }
 
@@ -276,7 +276,7 @@ impl Disk for SimDisk {
             let entries = Arc::make_mut(entries);
             if let Some(old) = entries.take(file.name) {
                 self.used -= old.length();
-                entries.unsynced.push(Operation::Deleted(file.name, old));
+                entries.unsynced.push(DirectoryChange::Deleted(file.name, old));
             }
         }
         Ok(())
@@ -360,7 +360,7 @@ impl DiskView for SimDisk {
     }
 
     fn is_entry_durable(&self, file: FilePath) -> bool {
-        let is_new = |entries: &Arc<Entries>| entries.unsynced.iter().any(|operation| operation.subject() == file.name);
+        let is_new = |entries: &Arc<DirectoryEntries>| entries.unsynced.iter().any(|operation| operation.subject() == file.name);
         let is_folder_new = self.unsynced.iter().any(|operation| operation.subject() == file.folder);
         !is_folder_new && !self.folders.get(&file.folder).is_some_and(is_new)
     }

@@ -38,7 +38,7 @@ const TIMERS: [Timer; 3] = [Timer::TurnEnd, Timer::Deadline, Timer::Script];
 
 /// A queue entry that is due.
 #[derive(Clone, Debug)]
-pub(super) enum Due {
+pub(super) enum DueEntry {
     Fault(FaultTask),
     Timer(ProcessIndex, Timer),
     Message(Arc<Flight>),
@@ -286,29 +286,29 @@ impl EventQueue {
     }
 
     /// Removes and returns the next entry, unless that entry is due after `end`.
-    pub(super) fn pop(&mut self, end: Instant, choices: &mut Choices) -> Option<(Instant, Due)> {
+    pub(super) fn pop(&mut self, end: Instant, choices: &mut Choices) -> Option<(Instant, DueEntry)> {
         let at = self.next_time().filter(|at| *at <= end)?;
         // A fault always fires before any process runs at the same instant, so a scripted fault and an interactively injected fault
         // produce the same run.
         if self.faults.peek().is_some_and(|Reverse(entry)| entry.at == at) {
-            return self.faults.pop().map(|Reverse(entry)| (at, Due::Fault(entry.what)));
+            return self.faults.pop().map(|Reverse(entry)| (at, DueEntry::Fault(entry.what)));
         }
         if self.timers.first() == at {
             return Some((at, self.pop_timer(choices)));
         }
-        Some((at, Due::Message(self.pop_message(at, choices)?)))
+        Some((at, DueEntry::Message(self.pop_message(at, choices)?)))
     }
 
     fn timer_index(process: ProcessIndex, timer: Timer) -> usize {
         process.as_usize() * TIMERS.len() + timer as usize
     }
 
-    fn pop_timer(&mut self, choices: &mut Choices) -> Due {
+    fn pop_timer(&mut self, choices: &mut Choices) -> DueEntry {
         let (first, is_shared) = self.timers.first_timer();
         let index = if is_shared { self.draw_timer(choices) } else { first };
         self.set_timer(index, NEVER);
         let timer = TIMERS.get(index % TIMERS.len()).copied().expect("a remainder is smaller than the divisor");
-        Due::Timer(ProcessIndex::new(index / TIMERS.len()), timer)
+        DueEntry::Timer(ProcessIndex::new(index / TIMERS.len()), timer)
     }
 
     /// Picks the first of several timers that are due at the same instant. A timer gets its tiebreaker the first time it ties with

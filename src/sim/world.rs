@@ -31,7 +31,7 @@ use super::inputs::InputLog;
 use super::lifecycle::TURN_TIME;
 use super::outside::Outside;
 use super::process::{PendingInput, Process, ProcessIndex, Slots};
-use super::queue::{Due, Timer};
+use super::queue::{DueEntry, Timer};
 use super::script::{Script, ScriptStep};
 use super::setup::Setup;
 use super::startup::{POLL_INTERVAL, Startup};
@@ -218,14 +218,14 @@ impl World {
             assert!(at >= self.env.now, "simulated time must not go backward");
             self.env.now = at;
             let turn = match due {
-                Due::Fault(task) => {
+                DueEntry::Fault(task) => {
                     self.run_fault_task(task);
                     None
                 }
-                Due::Message(flight) => self.arrive(flight),
-                Due::Timer(index, Timer::TurnEnd) => self.take_next_input(index),
-                Due::Timer(index, Timer::Deadline) => self.reach_deadline(index),
-                Due::Timer(index, Timer::Script) => self.run_script(index),
+                DueEntry::Message(flight) => self.arrive(flight),
+                DueEntry::Timer(index, Timer::TurnEnd) => self.take_next_input(index),
+                DueEntry::Timer(index, Timer::Deadline) => self.reach_deadline(index),
+                DueEntry::Timer(index, Timer::Script) => self.run_script(index),
             };
             if turn.is_some() {
                 return turn;

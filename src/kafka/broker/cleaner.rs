@@ -25,7 +25,7 @@ use tribunal_model::sorted::SortedSet;
 
 use super::BrokerSetup;
 use super::core::BrokerCore;
-use super::logs::Checkpoint;
+use super::logs::CheckpointFile;
 use crate::log::{Candidate, CleanerRules, Cleaning, Progress};
 use crate::replica::Partition;
 use tribunal_model::config::Switch;
@@ -73,7 +73,7 @@ impl Cleaner {
             Progress::Finished => {
                 // Write the checkpoint immediately. Otherwise the cleaned range would count as dirty after a crash and be cleaned
                 // again.
-                core.write_checkpoint(Checkpoint::Cleaner, cx);
+                core.write_checkpoint(CheckpointFile::Cleaner, cx);
                 self.delete_due_compacted(core, cx);
             }
             Progress::Failed => {

@@ -36,7 +36,7 @@ use tribunal_model::files::{FileName, Folder};
 use tribunal_model::ids::{BrokerEpoch, LogDirectory, Offset, TopicPartition};
 
 /// The entries of a checkpoint file, with one offset per partition.
-type Entries = Vec<(TopicPartition, Offset)>;
+type CheckpointEntries = Vec<(TopicPartition, Offset)>;
 
 /// The log directories of a broker.
 #[derive(Clone, Debug, Default)]
@@ -51,12 +51,12 @@ pub struct Logs {
 struct Directory {
     has_failed: bool,
     /// The current content of the checkpoint files, which is used to skip writes that would change nothing.
-    written: [Entries; 4],
+    written: [CheckpointEntries; 4],
 }
 
 /// A checkpoint file, which stores one offset for each log in a log directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Checkpoint {
+pub(super) enum CheckpointFile {
     HighWatermarks,
     RecoveryPoints,
     LogStarts,
@@ -64,7 +64,7 @@ pub(super) enum Checkpoint {
     Cleaner,
 }
 
-impl Checkpoint {
+impl CheckpointFile {
     fn name(self) -> FileName {
         match self {
             Self::HighWatermarks => FileName::HighWatermarkCheckpoint,
@@ -123,19 +123,20 @@ impl Logs {
 
 /// The content of the top-level files in a log directory.
 struct DirectoryFiles {
-    high_watermarks: Entries,
-    recovery_points: Entries,
-    log_starts: Entries,
-    cleaned: Entries,
+    high_watermarks: CheckpointEntries,
+    recovery_points: CheckpointEntries,
+    log_starts: CheckpointEntries,
+    cleaned: CheckpointEntries,
     /// The content of the clean shutdown marker, if the marker exists.
     clean_marker: Option<Bytes>,
 }
 
 impl DirectoryFiles {
     fn of(&self, partition: TopicPartition) -> Known {
-        let entry =
-            |entries: &Entries| entries.iter().find(|(checkpointed, _)| *checkpointed == partition).map(|(_, offset)| *offset);
-        let offset = |entries: &Entries| entry(entries).unwrap_or(Offset::ZERO);
+        let entry = |entries: &CheckpointEntries| {
+            entries.iter().find(|(checkpointed, _)| *checkpointed == partition).map(|(_, offset)| *offset)
+        };
+        let offset = |entries: &CheckpointEntries| entry(entries).unwrap_or(Offset::ZERO);
         Known {
             high_watermark: offset(&self.high_watermarks),
             recovery_point: offset(&self.recovery_points),
@@ -161,7 +162,7 @@ impl BrokerCore {
             }
         }
         // If a log now ends before its checkpointed recovery point, the old checkpoint would wrongly mark new records as flushed.
-        self.write_checkpoint(Checkpoint::RecoveryPoints, cx);
+        self.write_checkpoint(CheckpointFile::RecoveryPoints, cx);
         let epoch = |mark: &Option<Bytes>| mark.as_deref().and_then(|mark| std::str::from_utf8(mark).ok()?.parse().ok());
         let first = marks.first().and_then(epoch);
         // Any log directory without a clean shutdown marker may have lost records, so the broker must report an unclean shutdown to
@@ -179,10 +180,10 @@ impl BrokerCore {
     ) -> Result<Option<Bytes>, StorageError> {
         let root = Folder::Root(directory);
         let files = DirectoryFiles {
-            high_watermarks: read_checkpoint(root, Checkpoint::HighWatermarks, cx)?,
-            recovery_points: read_checkpoint(root, Checkpoint::RecoveryPoints, cx)?,
-            log_starts: read_checkpoint(root, Checkpoint::LogStarts, cx)?,
-            cleaned: read_checkpoint(root, Checkpoint::Cleaner, cx)?,
+            high_watermarks: read_checkpoint(root, CheckpointFile::HighWatermarks, cx)?,
+            recovery_points: read_checkpoint(root, CheckpointFile::RecoveryPoints, cx)?,
+            log_starts: read_checkpoint(root, CheckpointFile::LogStarts, cx)?,
+            cleaned: read_checkpoint(root, CheckpointFile::Cleaner, cx)?,
             // Delete the marker before loading the logs, so that a crash during loading counts as an unclean shutdown
             // (KAFKA-10471).
             clean_marker: self.remove_clean_marker(root, cx)?,
@@ -305,17 +306,17 @@ impl BrokerCore {
 
     /// Writes the given checkpoint file to each live log directory, skipping files whose content has not changed. A failed write
     /// takes the directory offline.
-    pub(super) fn write_checkpoint(&mut self, which: Checkpoint, cx: &mut Context<'_>) {
+    pub(super) fn write_checkpoint(&mut self, which: CheckpointFile, cx: &mut Context<'_>) {
         for directory in self.logs.live() {
             let inside = self.partitions.iter().filter(|replica| replica.log().directory() == directory);
-            let now: Entries = inside.filter_map(|replica| Some((replica.partition(), which.of(replica)?))).collect();
+            let now: CheckpointEntries = inside.filter_map(|replica| Some((replica.partition(), which.of(replica)?))).collect();
             let Some(known) = self.logs.directories.get_mut(usize::from(directory.0)) else { continue };
             let [high_watermarks, recovery_points, log_starts, cleaned] = &mut known.written;
             let written = match which {
-                Checkpoint::HighWatermarks => high_watermarks,
-                Checkpoint::RecoveryPoints => recovery_points,
-                Checkpoint::LogStarts => log_starts,
-                Checkpoint::Cleaner => cleaned,
+                CheckpointFile::HighWatermarks => high_watermarks,
+                CheckpointFile::RecoveryPoints => recovery_points,
+                CheckpointFile::LogStarts => log_starts,
+                CheckpointFile::Cleaner => cleaned,
             };
             let file = Folder::Root(directory).file(which.name());
             // Each write replaces the whole file, so skip the write if nothing has changed.
@@ -347,8 +348,8 @@ impl Broker {
     pub(super) fn settle_disks(&mut self, cx: &mut Context<'_>) {
         let is_cut = |fact: &Fact| matches!(fact, Fact::Log(LogFact::LogTruncated { .. } | LogFact::LogStartAdvanced { .. }));
         if cx.has_emitted(is_cut) {
-            self.core.write_checkpoint(Checkpoint::RecoveryPoints, cx);
-            self.core.write_checkpoint(Checkpoint::Cleaner, cx);
+            self.core.write_checkpoint(CheckpointFile::RecoveryPoints, cx);
+            self.core.write_checkpoint(CheckpointFile::Cleaner, cx);
         }
         self.handle_disk_failures(cx);
     }
@@ -402,7 +403,7 @@ impl Broker {
         }
         // Write the checkpoints after the flush. If a recovery point were ahead of the flushed data, the next recovery would skip
         // records that may be corrupt.
-        for which in [Checkpoint::RecoveryPoints, Checkpoint::LogStarts, Checkpoint::HighWatermarks] {
+        for which in [CheckpointFile::RecoveryPoints, CheckpointFile::LogStarts, CheckpointFile::HighWatermarks] {
             self.core.write_checkpoint(which, cx);
         }
         // Handle disk failures first, because a log directory that failed during the flush must not get a clean shutdown marker.
@@ -420,7 +421,7 @@ impl Broker {
 
 /// Reads a checkpoint. A corrupt checkpoint is treated as empty, so that recovery verifies the logs completely. Returns an error if
 /// the disk fails.
-fn read_checkpoint(root: Folder, which: Checkpoint, cx: &mut Context<'_>) -> Result<Entries, StorageError> {
+fn read_checkpoint(root: Folder, which: CheckpointFile, cx: &mut Context<'_>) -> Result<CheckpointEntries, StorageError> {
     match checkpoint::read(root.file(which.name()), cx) {
         Err(StorageError::Corrupt { .. }) => Ok(Vec::new()),
         other => other,

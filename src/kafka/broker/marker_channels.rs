@@ -25,14 +25,14 @@ use tribunal_model::time::{Duration, Instant, Trail};
 const WAKE_UP: Duration = Duration(100);
 
 /// The transaction markers of one request, together with the `Trail` that records the cause of the request.
-type Batch = (Trail, Vec<MarkerToSend>);
+type MarkerBatch = (Trail, Vec<MarkerToSend>);
 
 #[derive(Clone, Debug, Default)]
 struct MarkerChannel {
     /// The markers for the next request.
     queued: Vec<MarkerToSend>,
-    unsent: VecDeque<Batch>,
-    in_flight: Option<(Instant, Batch)>,
+    unsent: VecDeque<MarkerBatch>,
+    in_flight: Option<(Instant, MarkerBatch)>,
 }
 
 #[derive(Clone, Debug, Default)]

@@ -10,7 +10,7 @@ use tribunal_model::sorted::SortedSet;
 use super::Broker;
 use super::cleaner::CleanerTurn;
 use super::core::BrokerCore;
-use super::logs::Checkpoint;
+use super::logs::CheckpointFile;
 use crate::replica::Partition;
 use tribunal_model::context::Context;
 use tribunal_model::ids::TopicPartition;
@@ -122,9 +122,9 @@ impl Broker {
             let Self { core, upkeep, cleaner, .. } = self;
             match task {
                 UpkeepTask::IsrCheck => {}
-                UpkeepTask::HighWatermarkCheckpoint => core.write_checkpoint(Checkpoint::HighWatermarks, cx),
-                UpkeepTask::RecoveryPointCheckpoint => core.write_checkpoint(Checkpoint::RecoveryPoints, cx),
-                UpkeepTask::LogStartCheckpoint => core.write_checkpoint(Checkpoint::LogStarts, cx),
+                UpkeepTask::HighWatermarkCheckpoint => core.write_checkpoint(CheckpointFile::HighWatermarks, cx),
+                UpkeepTask::RecoveryPointCheckpoint => core.write_checkpoint(CheckpointFile::RecoveryPoints, cx),
+                UpkeepTask::LogStartCheckpoint => core.write_checkpoint(CheckpointFile::LogStarts, cx),
                 UpkeepTask::FlushOld => core.flush_old(cx),
                 UpkeepTask::FlushRolled => upkeep.flush_rolled(core, cx),
                 UpkeepTask::Retention => {

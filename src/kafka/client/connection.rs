@@ -111,19 +111,19 @@ struct InFlight<W> {
 
 /// The connection to one broker.
 #[derive(Clone, Debug)]
-struct Peer<W> {
+struct BrokerConnection<W> {
     in_flight: VecDeque<InFlight<W>>,
     failures: u32,
     retry_at: Option<Instant>,
 }
 
-impl<W> Default for Peer<W> {
+impl<W> Default for BrokerConnection<W> {
     fn default() -> Self {
         Self { in_flight: VecDeque::new(), failures: 0, retry_at: None }
     }
 }
 
-impl<W> Peer<W> {
+impl<W> BrokerConnection<W> {
     fn earliest_deadline(&self) -> Option<Instant> {
         self.in_flight.iter().map(|request| request.deadline).min()
     }
@@ -133,7 +133,7 @@ impl<W> Peer<W> {
 /// needs to handle a response.
 #[derive(Clone, Debug)]
 pub(super) struct Connections<W> {
-    peers: Vec<Peer<W>>,
+    peers: Vec<BrokerConnection<W>>,
     next_correlation: u32,
     request_timeout: Duration,
     backoff: Backoff,
@@ -331,10 +331,10 @@ impl<W> Connections<W> {
         self.peers.get(usize::from(broker.0)).map_or(0, |peer| peer.failures)
     }
 
-    fn peer(&mut self, broker: BrokerId) -> &mut Peer<W> {
+    fn peer(&mut self, broker: BrokerId) -> &mut BrokerConnection<W> {
         let index = usize::from(broker.0);
         if index >= self.peers.len() {
-            self.peers.resize_with(index + 1, Peer::default);
+            self.peers.resize_with(index + 1, BrokerConnection::default);
         }
         self.peers.get_mut(index).expect("the table was just resized")
     }

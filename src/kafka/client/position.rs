@@ -85,7 +85,7 @@ pub(super) struct RecordBody {
 
 /// An offset that a user program has stored for its next commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct StoredOffset {
+pub(super) struct StoredPosition {
     pub(super) offset: Offset,
     pub(super) leader_epoch: Option<LeaderEpoch>,
     pub(super) metadata: String,
@@ -155,7 +155,7 @@ pub(super) struct AssignedPartition {
     pub(super) buffer: Option<Buffer>,
     /// The offset that a user program has stored for its next commit. Applications declared in a scenario do not store offsets, and
     /// commit the consumer's current position.
-    pub(super) stored: Option<StoredOffset>,
+    pub(super) stored: Option<StoredPosition>,
     /// The error that stopped the consumer from fetching the partition. The error is kept until the application receives it.
     pub(super) failure: Option<ErrorCode>,
     pub(super) service: ServicePartition,
@@ -163,7 +163,7 @@ pub(super) struct AssignedPartition {
 
 impl AssignedPartition {
     /// Returns the stored offset if it needs a commit. As in librdkafka, a stored offset does not move the committed offset back.
-    pub(super) fn uncommitted(&self) -> Option<&StoredOffset> {
+    pub(super) fn uncommitted(&self) -> Option<&StoredPosition> {
         self.stored.as_ref().filter(|stored| stored.is_forced || self.service.committed.is_none_or(|last| stored.offset > last))
     }
 

@@ -21,7 +21,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::BrokerId;
 
 pub(super) struct Placer {
-    racks: Vec<Rack>,
+    racks: Vec<RackCursor>,
     unfenced: usize,
     fenced: usize,
     /// The index of the first rack to search for the next leader.
@@ -38,7 +38,7 @@ struct RackMembers {
 }
 
 /// The round-robin state for the brokers in one rack.
-struct Rack {
+struct RackCursor {
     unfenced: Stripe,
     fenced: Stripe,
 }
@@ -67,8 +67,9 @@ impl Placer {
                 rack.unfenced.push(id);
             }
         }
-        let begin = |of: RackMembers| Rack { unfenced: Stripe::new(of.unfenced, choose), fenced: Stripe::new(of.fenced, choose) };
-        let racks: Vec<Rack> = by_rack.into_values().map(begin).collect();
+        let begin =
+            |of: RackMembers| RackCursor { unfenced: Stripe::new(of.unfenced, choose), fenced: Stripe::new(of.fenced, choose) };
+        let racks: Vec<RackCursor> = by_rack.into_values().map(begin).collect();
         // Start at a random rack and broker. Otherwise, the first broker would lead partition 0 of every topic.
         let start = if racks.len() > 1 { index_of(choose(Odds::one_of(racks.len()))) } else { 0 };
         Self { racks, unfenced, fenced, start, round: 0 }
@@ -122,7 +123,7 @@ impl Placer {
     }
 }
 
-impl Rack {
+impl RackCursor {
     fn next(&mut self, round: usize) -> Option<BrokerId> {
         self.unfenced.next(round).or_else(|| self.fenced.next(round))
     }

@@ -7,20 +7,20 @@ use crate::files::FileName;
 
 /// A directory's files, sorted by name, and its unsynced operations.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Entries {
+pub(super) struct DirectoryEntries {
     pub(super) files: Vec<(FileName, DiskFile)>,
-    pub(super) unsynced: Vec<Operation>,
+    pub(super) unsynced: Vec<DirectoryChange>,
 }
 
 /// An operation on a directory entry, with the information needed to undo it.
 #[derive(Clone, Debug)]
-pub(super) enum Operation {
+pub(super) enum DirectoryChange {
     Created(FileName),
     Renamed { from: FileName, to: FileName, replaced: Option<DiskFile> },
     Deleted(FileName, DiskFile),
 }
 
-impl Operation {
+impl DirectoryChange {
     /// Returns the name of the affected entry after the operation.
     pub(super) fn subject(&self) -> FileName {
         match self {
@@ -30,7 +30,7 @@ impl Operation {
     }
 }
 
-impl Entries {
+impl DirectoryEntries {
     pub(super) fn index_of(&self, name: FileName) -> Result<usize, usize> {
         self.files.binary_search_by_key(&name, |(name, _)| *name)
     }
@@ -45,7 +45,7 @@ impl Entries {
             Ok(index) => index,
             Err(index) => {
                 self.files.insert(index, (name, DiskFile::default()));
-                self.unsynced.push(Operation::Created(name));
+                self.unsynced.push(DirectoryChange::Created(name));
                 index
             }
         };
@@ -86,10 +86,10 @@ impl Entries {
     }
 
     /// Undoes a directory operation. If this removes a file or restores a file's old name, returns the length of that file.
-    pub(super) fn undo(&mut self, operation: Operation) -> u64 {
+    pub(super) fn undo(&mut self, operation: DirectoryChange) -> u64 {
         match operation {
-            Operation::Created(name) => self.take(name).map_or(0, |file| file.length()),
-            Operation::Renamed { from, to, replaced } => {
+            DirectoryChange::Created(name) => self.take(name).map_or(0, |file| file.length()),
+            DirectoryChange::Renamed { from, to, replaced } => {
                 // A fault may have deleted the file since it was renamed.
                 let Some(file) = self.take(to) else { return 0 };
                 let bytes = file.length();
@@ -99,7 +99,7 @@ impl Entries {
                 }
                 bytes
             }
-            Operation::Deleted(name, file) => {
+            DirectoryChange::Deleted(name, file) => {
                 self.put(name, file);
                 0
             }

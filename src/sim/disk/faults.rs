@@ -69,14 +69,14 @@ pub(super) enum DiskCall {
 
 /// The fault that a rule applies to one disk call.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Strike {
+pub(super) struct CallFault {
     pub(super) fault: DiskFault,
     pub(super) rule: FaultIndex,
     pub(super) luck: u64,
     pub(super) stall: Duration,
 }
 
-impl Strike {
+impl CallFault {
     /// Returns a random number from 0 to `most`, inclusive. `nth` distinguishes multiple random values for the same call.
     pub(super) fn draw(&self, nth: u64, most: u64) -> u64 {
         if self.luck == 0 || most == 0 {
@@ -110,7 +110,7 @@ impl DiskRules {
         std::mem::take(&mut self.struck)
     }
 
-    pub(super) fn note(&mut self, file: FilePath, strike: Strike, corrupted_at: Option<u64>) {
+    pub(super) fn note(&mut self, file: FilePath, strike: CallFault, corrupted_at: Option<u64>) {
         self.struck.push(Faulted { file, fault: strike.fault, rule: strike.rule, corrupted_at });
     }
 
@@ -120,12 +120,12 @@ impl DiskRules {
     }
 
     /// Fires the first rule that matches this call.
-    pub(super) fn strike(&mut self, call: DiskCall, file: FilePath) -> Option<Strike> {
+    pub(super) fn strike(&mut self, call: DiskCall, file: FilePath) -> Option<CallFault> {
         // An exhausted rule stays in the list until its fault ends, so skip it to let later rules match.
         let index =
             self.rules.iter().position(|rule| can_strike(rule.kind, call) && rule.left != Some(0) && rule.matches(call, file))?;
         let rule = self.rules.get_mut(index)?;
-        let strike = Strike { fault: rule.kind, rule: rule.id, luck: rule.luck, stall: rule.stall };
+        let strike = CallFault { fault: rule.kind, rule: rule.id, luck: rule.luck, stall: rule.stall };
         if rule.luck != 0 {
             rule.luck = xxh64(&rule.luck.to_le_bytes(), 1).max(1); // Advance the seed for the next call.
         }

@@ -21,7 +21,7 @@ const BLOCK_BYTES: u64 = 64 * 1024;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct DiskFile {
-    blocks: Vec<Arc<Block>>,
+    blocks: Vec<Arc<ChunkGroup>>,
     length: u64,
     synced: u64,
     /// The byte ranges that a failed sync marked as clean, in ascending order.
@@ -34,11 +34,11 @@ pub(super) struct DiskFile {
 
 /// A group of appended chunks, each stored with its position in the file.
 #[derive(Clone, Debug, Default)]
-struct Block {
+struct ChunkGroup {
     chunks: Vec<(u64, Bytes)>,
 }
 
-impl Block {
+impl ChunkGroup {
     fn start(&self) -> u64 {
         self.chunks.first().map_or(0, |(at, _)| *at)
     }
@@ -66,7 +66,7 @@ impl DiskFile {
         self.length += bytes.len() as u64;
         match self.blocks.last_mut() {
             Some(block) if at - block.start() < BLOCK_BYTES => Arc::make_mut(block).chunks.push((at, bytes)),
-            _ => self.blocks.push(Arc::new(Block { chunks: vec![(at, bytes)] })),
+            _ => self.blocks.push(Arc::new(ChunkGroup { chunks: vec![(at, bytes)] })),
         }
         at
     }

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use super::entries::{Entries, Operation};
+use super::entries::{DirectoryChange, DirectoryEntries};
 use super::{FolderOperation, SECTOR_BYTES, SimDisk};
 use crate::files::{FilePath, Folder};
 
@@ -70,9 +70,9 @@ impl SimDisk {
     }
 }
 
-fn lose_unsynced(folder: Folder, entries: &mut Entries, luck: &mut dyn PowerLuck, losses: &mut Vec<Loss>) {
+fn lose_unsynced(folder: Folder, entries: &mut DirectoryEntries, luck: &mut dyn PowerLuck, losses: &mut Vec<Loss>) {
     let operations = std::mem::take(&mut entries.unsynced);
-    let survives = |operation: &&Operation| luck.entry_survives(folder.file(operation.subject()));
+    let survives = |operation: &&DirectoryChange| luck.entry_survives(folder.file(operation.subject()));
     let surviving = operations.iter().take_while(survives).count();
     for operation in operations.into_iter().skip(surviving).rev() {
         let file = folder.file(operation.subject());

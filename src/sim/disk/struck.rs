@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::SimDisk;
-use super::faults::{SECTOR_BYTES, Strike};
+use super::faults::{CallFault, SECTOR_BYTES};
 use crate::error::StorageError;
 use crate::event::DiskFault;
 use crate::files::FilePath;
@@ -27,7 +27,7 @@ impl SimDisk {
         self.used = self.folders.values().flat_map(|entries| entries.files.iter()).map(|(_, file)| file.length()).sum();
     }
 
-    pub(super) fn put_struck(&mut self, file: FilePath, bytes: &Bytes, strike: Strike) -> Result<u64, StorageError> {
+    pub(super) fn put_struck(&mut self, file: FilePath, bytes: &Bytes, strike: CallFault) -> Result<u64, StorageError> {
         match strike.fault {
             DiskFault::Full => {
                 self.faults.note(file, strike, None);
@@ -60,7 +60,7 @@ impl SimDisk {
     }
 
     /// Simulates a misdirected write, which stores the bytes at a random sector of a random file in the same log directory.
-    fn misdirect(&mut self, meant: FilePath, bytes: &Bytes, strike: Strike) {
+    fn misdirect(&mut self, meant: FilePath, bytes: &Bytes, strike: CallFault) {
         let mut files: Vec<FilePath> = Vec::new();
         for (folder, entries) in &self.folders {
             // Each log directory is a separate device.
@@ -78,7 +78,7 @@ impl SimDisk {
     }
 
     /// Performs a read that is affected by a fault. Bit rot is persistent, so later reads see the same flipped bit.
-    pub(super) fn read_struck(&mut self, file: FilePath, at: u64, count: u64, strike: Strike) -> Result<Bytes, StorageError> {
+    pub(super) fn read_struck(&mut self, file: FilePath, at: u64, count: u64, strike: CallFault) -> Result<Bytes, StorageError> {
         let short = StorageError::ShortRead { file: file.to_string(), at, wanted: count };
         if strike.fault != DiskFault::BitRot {
             self.faults.note(file, strike, None);

@@ -12,12 +12,12 @@ use crate::sim::setup::Setup;
 use crate::time::Duration;
 
 /// The simulation state needed to resolve fault targets at one instant.
-pub(crate) struct Targets<'w> {
+pub(crate) struct TargetResolver<'w> {
     pub(in crate::sim) setup: &'w Setup,
     pub(in crate::sim) roles: &'w Roles,
 }
 
-impl Targets<'_> {
+impl TargetResolver<'_> {
     /// Returns `true` if a fault's targets currently match no process.
     pub(crate) fn has_no_target(&self, action: &FaultAction) -> bool {
         let is_for_links = self.link_fault(FaultIndex(0), action).is_some();

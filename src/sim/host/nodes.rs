@@ -19,7 +19,7 @@ use crate::sim::process::ProcessIndex;
 use crate::sim::world::{ProcessChange, Turn, World};
 
 /// The state that the host shares with the tasks of its nodes.
-struct Shared {
+struct NodeHostState {
     world: Mutex<World>,
     /// For each process, the mailbox that delivers the next [`Turn`] to the process's task.
     turns: Vec<Mailbox<Turn>>,
@@ -29,7 +29,7 @@ struct Shared {
     dropped: Mailbox<()>,
 }
 
-impl Shared {
+impl NodeHostState {
     fn world(&self) -> MutexGuard<'_, World> {
         self.world.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -40,7 +40,7 @@ impl Shared {
 }
 
 /// Notifies the host when the owning task is dropped.
-struct TaskGuard(Arc<Shared>);
+struct TaskGuard(Arc<NodeHostState>);
 
 impl Drop for TaskGuard {
     fn drop(&mut self) {
@@ -58,7 +58,8 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, events: EventSender
 async fn run_turns(world: World, mut events: EventSender) -> RunSummary {
     let count = world.process_count();
     let turns = (0..count).map(|_| Mailbox::default()).collect();
-    let shared = Arc::new(Shared { world: Mutex::new(world), turns, finished: Mailbox::default(), dropped: Mailbox::default() });
+    let shared =
+        Arc::new(NodeHostState { world: Mutex::new(world), turns, finished: Mailbox::default(), dropped: Mailbox::default() });
     let mut nodes = vec![None; count];
     let mut madsim_now = crate::time::Instant::ZERO;
     loop {
@@ -89,7 +90,7 @@ async fn run_turns(world: World, mut events: EventSender) -> RunSummary {
 }
 
 /// Starts and kills madsim nodes to mirror the processes that the simulation has started and stopped.
-async fn follow(shared: &Arc<Shared>, nodes: &mut [Option<NodeHandle>], changes: Vec<ProcessChange>) {
+async fn follow(shared: &Arc<NodeHostState>, nodes: &mut [Option<NodeHandle>], changes: Vec<ProcessChange>) {
     for change in changes {
         match change {
             ProcessChange::Started(index) => {
@@ -109,14 +110,14 @@ async fn follow(shared: &Arc<Shared>, nodes: &mut [Option<NodeHandle>], changes:
     }
 }
 
-fn build(shared: &Arc<Shared>, index: ProcessIndex) -> NodeHandle {
+fn build(shared: &Arc<NodeHostState>, index: ProcessIndex) -> NodeHandle {
     let shared = Arc::clone(shared);
     let name = shared.world().processes().nth(index.as_usize()).map(|(id, _)| id.to_string()).unwrap_or_default();
     Handle::current().create_node().name(name).init(move || run_process(Arc::clone(&shared), index)).build()
 }
 
 /// Runs one incarnation of a process. The state machine lives exactly as long as this task.
-async fn run_process(shared: Arc<Shared>, index: ProcessIndex) {
+async fn run_process(shared: Arc<NodeHostState>, index: ProcessIndex) {
     // Declare the guard before the state machine, so that the guard is dropped last.
     let _guard = TaskGuard(Arc::clone(&shared));
     let mut machine = shared.world().build(index);

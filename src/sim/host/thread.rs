@@ -38,9 +38,9 @@ impl EventSender {
     }
 }
 
-type Body = fn(&Scenario, &RunOptions, EventSender) -> RunSummary;
+type HostMain = fn(&Scenario, &RunOptions, EventSender) -> RunSummary;
 
-pub(super) fn run(scenario: &Scenario, options: &RunOptions, observe: Observer<'_>, body: Body) -> RunSummary {
+pub(super) fn run(scenario: &Scenario, options: &RunOptions, observe: Observer<'_>, body: HostMain) -> RunSummary {
     let (channel, batches): (_, Receiver<Vec<LocatedEvent>>) = sync_channel(BATCHES);
     let sender = EventSender { batch: Vec::with_capacity(BATCH + 64), channel };
     let outcome = std::thread::scope(|scope| {

@@ -44,7 +44,7 @@ const CONNECTING: u64 = 2_000;
 
 /// A connection that is still being established.
 #[derive(Clone, Debug)]
-pub(super) struct Attempt {
+pub(super) struct ConnectionAttempt {
     since: Instant,
     /// The number of SYN attempts that have been lost.
     lost_syns: usize,
@@ -55,7 +55,7 @@ pub(super) struct Attempt {
     held: VecDeque<Arc<Flight>>,
 }
 
-impl Attempt {
+impl ConnectionAttempt {
     /// Returns the time of the next SYN or of the client's timeout, whichever comes first.
     fn due(&self) -> Instant {
         let next = SYN_TIMES.get(self.lost_syns).map_or(self.deadline, |after| self.since.plus(*after));
@@ -77,7 +77,7 @@ impl Transport {
         env.emit(env.id(client), trail, NetworkFact::ConnectionOpened { server: env.id(server), purpose, connection });
         if let Some(obstacle) = self.send_syn(&opened, slots, env) {
             let deadline = env.now.plus(self.setup_timeout(&opened, env));
-            let attempt = Attempt { since: env.now, lost_syns: 1, deadline, obstacle, held: VecDeque::new() };
+            let attempt = ConnectionAttempt { since: env.now, lost_syns: 1, deadline, obstacle, held: VecDeque::new() };
             env.schedule_fault(attempt.due(), FaultTask::Connect(connection));
             self.attempts.insert(connection, attempt);
         }

@@ -45,7 +45,7 @@ pub(super) struct Transport {
     /// The retransmission state for each connection and direction in which a message was lost.
     recoveries: SortedMap<(ConnectionNumber, Way), retransmission::Recovery>,
     /// The connections that are still being established.
-    attempts: SortedMap<ConnectionNumber, connecting::Attempt>,
+    attempts: SortedMap<ConnectionNumber, connecting::ConnectionAttempt>,
     /// The number of consecutive connection setup timeouts for each combination of client, server and purpose.
     setup_failures: SortedMap<(ProcessIndex, ProcessIndex, Purpose), u32>,
     links: LinkFaults,

@@ -15,7 +15,7 @@ use crate::ids::ProcessId;
 use crate::scenario::FaultAction;
 use crate::sim::chaos::{RETRY_INTERVAL, crash_point};
 use crate::sim::faults::shutdown::{CHECK_INTERVAL, RollingStep};
-use crate::sim::faults::targets::Targets;
+use crate::sim::faults::targets::TargetResolver;
 use crate::sim::faults::{FaultTask, is_random};
 use crate::sim::process::{Instance, PendingCrash, PendingInput, ProcessIndex};
 use crate::sim::transport::Inbound;
@@ -23,8 +23,8 @@ use crate::time::Trail;
 
 impl World {
     /// Returns a resolver that maps fault targets to the processes that currently match them.
-    pub(crate) fn targets(&self) -> Targets<'_> {
-        Targets { setup: &self.env.setup, roles: &self.env.roles }
+    pub(crate) fn targets(&self) -> TargetResolver<'_> {
+        TargetResolver { setup: &self.env.setup, roles: &self.env.roles }
     }
 
     pub(super) fn run_fault_task(&mut self, task: FaultTask) {

@@ -24,7 +24,7 @@ use crate::client::connection::{ApplicationTimer, ClientTimer, GroupTimer};
 use crate::client::membership::classic::JoinState;
 use crate::client::membership::consumer_protocol::MembershipState;
 use crate::client::membership::{GroupRequest, ProtocolMember};
-use crate::client::position::{AssignedPartition, FetchState, StoredOffset};
+use crate::client::position::{AssignedPartition, FetchState, StoredPosition};
 use tribunal_model::context::{ConsumedOffsets, Context};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, CommitFacts, MemberId};
@@ -162,7 +162,7 @@ impl KafkaConsumer {
                 // A user program's consumer commits its stored offsets instead of its positions, and skips offsets that are already
                 // committed.
                 let stored = assigned.uncommitted();
-                let position = |stored: &StoredOffset| PositionToCommit {
+                let position = |stored: &StoredPosition| PositionToCommit {
                     number: *number,
                     offset: stored.offset,
                     leader_epoch: stored.leader_epoch,
@@ -182,7 +182,7 @@ impl KafkaConsumer {
     /// Returns the offsets that a user program has stored but not yet committed.
     pub(in crate::client) fn stored(&self) -> Vec<OffsetToCommit> {
         let stored = |assigned: &AssignedPartition| {
-            let StoredOffset { offset, leader_epoch, metadata, .. } = assigned.uncommitted()?.clone();
+            let StoredPosition { offset, leader_epoch, metadata, .. } = assigned.uncommitted()?.clone();
             Some(OffsetToCommit { partition: self.name_of(assigned)?, offset, leader_epoch, metadata })
         };
         self.assigned.values().filter_map(stored).collect()
@@ -198,7 +198,7 @@ impl KafkaConsumer {
             let numbers = self.numbers_of(|assigned| self.name_of(assigned).as_ref() == Some(partition));
             for number in numbers {
                 let Some(assigned) = self.assigned.get_mut(&number) else { continue };
-                assigned.stored = Some(StoredOffset {
+                assigned.stored = Some(StoredPosition {
                     offset: *offset,
                     leader_epoch: *leader_epoch,
                     metadata: metadata.clone(),

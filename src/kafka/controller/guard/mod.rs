@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use super::image::MetadataImage;
 use replies::Amendment;
-use requests::{Judge, Verdict};
+use requests::{AccessDecision, RequestAuthorizer};
 use tribunal_model::config::BrokerConfig;
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::event::{Acks, DenialFacts, NetworkFact};
@@ -33,7 +33,7 @@ use tribunal_model::sorted::SortedSet;
 use tribunal_model::time::Trail;
 
 /// The metadata and configuration that a server uses for authentication and authorization.
-pub(crate) type Known<'a> = (&'a Arc<MetadataImage>, &'a BrokerConfig);
+pub(crate) type SecurityState<'a> = (&'a Arc<MetadataImage>, &'a BrokerConfig);
 
 /// The maximum number of authorization failures to remember. A limit is needed because clients can send arbitrarily many different
 /// resource names.
@@ -55,7 +55,7 @@ impl Guard {
         &mut self,
         peer: &Peer,
         reply_to: ReplyTo,
-        (image, config): Known<'_>,
+        (image, config): SecurityState<'_>,
         cx: &mut Context<'_>,
     ) -> bool {
         let Some(login) = peer.login else { return true };
@@ -88,7 +88,7 @@ impl Guard {
         client: &Arc<Identity>,
         mut request: Request,
         reply_to: ReplyTo,
-        (image, config): Known<'_>,
+        (image, config): SecurityState<'_>,
         cx: &mut Context<'_>,
     ) -> Option<Request> {
         let rights = Rights::new(client, config, image.acls());
@@ -97,7 +97,7 @@ impl Guard {
         }
         let api = request.api();
         let has_answer = !matches!(&request, Request::Produce(produce) if produce.acks == Acks::None);
-        let mut judge = Judge { rights, image, creates_topics: config.auto_create_topics, missing: Vec::new() };
+        let mut judge = RequestAuthorizer { rights, image, creates_topics: config.auto_create_topics, missing: Vec::new() };
         let verdict = judge.judge(&mut request);
         let mut trail = cx.trail();
         if self.denied.len() > REMEMBERED_MAX {
@@ -110,22 +110,22 @@ impl Guard {
             trail = Trail { cause: cx.emit(NetworkFact::AccessDenied { client: reply_to.client, denial, is_repeated }), ..trail };
         }
         match verdict {
-            Verdict::Refused(response) if has_answer => {
+            AccessDecision::Refused(response) if has_answer => {
                 cx.resume(trail);
                 cx.reply(reply_to, response);
                 None
             }
             // With acks=0 there is no response, so closing the connection is the only way to signal the denial.
-            Verdict::Refused(_) => {
+            AccessDecision::Refused(_) => {
                 cx.disconnect(reply_to);
                 None
             }
-            Verdict::Allowed(None) if !replies::may_disclose(api) => Some(request),
-            Verdict::Allowed(Some(_)) if !has_answer => {
+            AccessDecision::Allowed(None) if !replies::may_disclose(api) => Some(request),
+            AccessDecision::Allowed(Some(_)) if !has_answer => {
                 cx.disconnect(reply_to);
                 Some(request)
             }
-            Verdict::Allowed(refused) => {
+            AccessDecision::Allowed(refused) => {
                 let amendment = Amendment { refused, client: Arc::clone(client), access: rights.access, image: Arc::clone(image) };
                 self.open.push((reply_to, amendment));
                 Some(request)

@@ -19,7 +19,7 @@ use tribunal_model::security::Operation::{
 use tribunal_model::security::ResourceKind::{self, Cluster, Group, Topic, TransactionalId};
 use tribunal_model::security::{CLUSTER_NAME, Rights};
 
-pub(super) enum Verdict {
+pub(super) enum AccessDecision {
     /// The request may proceed without the denied items, if there are any.
     Allowed(Option<RefusedItems>),
     /// The whole request is denied, and the client receives this response.
@@ -27,7 +27,7 @@ pub(super) enum Verdict {
 }
 
 /// Authorizes a single request.
-pub(super) struct Judge<'a> {
+pub(super) struct RequestAuthorizer<'a> {
     pub(super) rights: Rights<'a>,
     pub(super) image: &'a MetadataImage,
     /// The value of `auto.create.topics.enable`.
@@ -78,19 +78,19 @@ fn owner_of(resource: &ConfigResource) -> (ResourceKind, &str) {
     }
 }
 
-impl Judge<'_> {
+impl RequestAuthorizer<'_> {
     /// Authorizes a request and removes its denied items.
-    pub(super) fn judge(&mut self, request: &mut Request) -> Verdict {
+    pub(super) fn judge(&mut self, request: &mut Request) -> AccessDecision {
         if let Err(code) = self.judge_whole(request) {
-            return Verdict::Refused(request.refused(code));
+            return AccessDecision::Refused(request.refused(code));
         }
         let refused = self.split_partitions(request).or_else(|| self.split_names(request));
         // For Metadata, OffsetFetch and OffsetDelete, the handler must run even if every item is denied, because the response also
         // contains other data, such as the broker list or a group-level error.
         let is_asked_anyway = matches!(request, Request::Metadata(_) | Request::OffsetFetch(_) | Request::OffsetDelete(_));
         match refused {
-            Some(refused) if !is_asked_anyway && !refused.are_allowed.contains(&true) => Verdict::Refused(refused.answer),
-            refused => Verdict::Allowed(refused),
+            Some(refused) if !is_asked_anyway && !refused.are_allowed.contains(&true) => AccessDecision::Refused(refused.answer),
+            refused => AccessDecision::Allowed(refused),
         }
     }
 

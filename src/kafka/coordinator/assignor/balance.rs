@@ -26,7 +26,7 @@ const BALANCE: i64 = 1 << 24;
 /// Returns each member's partition count per topic, in the member order of `spec`. `owned` lists the partitions that each member
 /// currently owns and still subscribes to.
 pub(super) fn counts(spec: &AssignmentSpec, owned: &[Vec<TopicPartition>]) -> Vec<SortedMap<TopicId, u32>> {
-    let mut flow = Flow::of(spec, owned);
+    let mut flow = FlowNetwork::of(spec, owned);
     flow.assign_free();
     flow.balance_by_single_moves();
     flow.cancel_cycles();
@@ -44,14 +44,14 @@ struct MemberTopic {
     count: u32,
 }
 
-struct Flow {
+struct FlowNetwork {
     pairs: Vec<MemberTopic>,
     /// For each topic, the topic ID, the indices of its entries in `pairs`, and the number of unassigned partitions.
     topics: Vec<(TopicId, Vec<usize>, u32)>,
     loads: Vec<u32>,
 }
 
-impl Flow {
+impl FlowNetwork {
     fn of(spec: &AssignmentSpec, owned: &[Vec<TopicPartition>]) -> Self {
         let mut had: SortedMap<(usize, TopicId), u32> = SortedMap::new();
         for (member, owned) in owned.iter().enumerate() {
@@ -148,7 +148,7 @@ impl Flow {
     fn cancel_cycles(&mut self) {
         let mut work = 0;
         while work < WORK_MAX
-            && let Some(cycle) = Search::new(self).negative_cycle(&mut work)
+            && let Some(cycle) = NegativeCycleSearch::new(self).negative_cycle(&mut work)
         {
             for edge in cycle {
                 match edge {
@@ -186,15 +186,15 @@ enum ResidualEdge {
 }
 
 /// A Bellman-Ford search that starts from all nodes simultaneously. Any cycle in the resulting parent pointers has negative cost.
-struct Search<'a> {
-    flow: &'a Flow,
+struct NegativeCycleSearch<'a> {
+    flow: &'a FlowNetwork,
     /// For each node, the cost of the cheapest known path and the last edge of that path. The member nodes come first, followed by
     /// the topic nodes and the sink.
     nodes: Vec<(i64, Option<ResidualEdge>)>,
 }
 
-impl<'a> Search<'a> {
-    fn new(flow: &'a Flow) -> Self {
+impl<'a> NegativeCycleSearch<'a> {
+    fn new(flow: &'a FlowNetwork) -> Self {
         Self { flow, nodes: vec![(0, None); flow.loads.len() + flow.topics.len() + 1] }
     }
 

@@ -44,7 +44,7 @@ pub struct Cleaning {
     /// The number of times that the log had been truncated when the cleaning pass began.
     cuts: u64,
     map: OffsetMap,
-    phase: Phase,
+    phase: CleaningPhase,
     /// With `tombstone-clock = segment-mtime`, the cleaner retains tombstones in segments that were modified after this time.
     mtime_horizon: Timestamp,
     bytes_before: u64,
@@ -52,7 +52,7 @@ pub struct Cleaning {
 }
 
 #[derive(Clone, Debug)]
-enum Phase {
+enum CleaningPhase {
     /// The base offsets of the segments that have not been read into the offset map yet.
     Mapping(VecDeque<Offset>),
     Running {
@@ -92,7 +92,7 @@ impl Cleaning {
             rules,
             cuts: log.cuts,
             map: OffsetMap::new(rules.map_keys),
-            phase: Phase::Mapping(dirty),
+            phase: CleaningPhase::Mapping(dirty),
             mtime_horizon,
             bytes_before: 0,
             bytes_after: 0,
@@ -121,19 +121,19 @@ impl Cleaning {
 
     fn try_step(&mut self, log: &mut PartitionLog, cx: &mut Context<'_>) -> Result<Progress, StorageError> {
         match &mut self.phase {
-            Phase::Mapping(bases) => {
+            CleaningPhase::Mapping(bases) => {
                 let is_full = match bases.pop_front() {
                     Some(base) => self.map_segment(log, base, cx)?,
                     None => true,
                 };
-                let is_over = matches!(&self.phase, Phase::Mapping(bases) if bases.is_empty());
+                let is_over = matches!(&self.phase, CleaningPhase::Mapping(bases) if bases.is_empty());
                 if is_full || is_over {
                     let (runs, producers) = (self.runs(log), log.last_of_producers());
-                    self.phase = Phase::Running { runs, producers, in_transaction: SortedSet::new() };
+                    self.phase = CleaningPhase::Running { runs, producers, in_transaction: SortedSet::new() };
                 }
                 Ok(Progress::Continues)
             }
-            Phase::Running { runs, producers, in_transaction } => {
+            CleaningPhase::Running { runs, producers, in_transaction } => {
                 let Some(run) = runs.pop_front() else { return Ok(self.finish(log, cx)) };
                 let mut input = CleaningInput {
                     map: &self.map,
