@@ -1,0 +1,180 @@
+//! Simulates connection setup when a fault prevents the client from reaching the server.
+//!
+//! The client's operating system retransmits its connection request (SYN) until one attempt gets through. Any requests that the
+//! client sent in the meantime are then delivered. Kafka clients, including brokers that act as clients, time out before the
+//! operating system does. The timeout starts at `socket.connection.setup.timeout.ms` and doubles after each failure, up to
+//! `socket.connection.setup.timeout.max.ms`. The timeout returns to its initial value when a connection is established or the
+//! client restarts.
+//!
+//! On a healthy link, a simulated connection is established instantly and needs no entry in the event queue.
+//!
+//! The SYN retransmission intervals were measured on Linux 6.18.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use super::network::{Connection, Flight};
+use super::{Inbound, Obstacle, Transport};
+use crate::choice::{ChoiceKind, Odds, Subject};
+use crate::event::{CloseReason, ConnectionNumber, DropReason, NetworkFact, Purpose};
+use crate::ids::ProcessId;
+use crate::sim::env::SimEnv;
+use crate::sim::faults::FaultTask;
+use crate::sim::process::{ProcessIndex, Slots};
+use crate::time::{Duration, Instant, Trail};
+
+/// The times at which the operating system sends a SYN, relative to the first attempt. The last entry is the time at which the
+/// connection attempt fails.
+const SYN_TIMES: [Duration; 12] = [
+    Duration::ZERO,
+    Duration::from_millis(1_000),
+    Duration::from_millis(2_000),
+    Duration::from_millis(3_000),
+    Duration::from_millis(4_000),
+    Duration::from_millis(5_000),
+    Duration::from_millis(7_000),
+    Duration::from_millis(11_300),
+    Duration::from_millis(19_500),
+    Duration::from_millis(35_600),
+    Duration::from_millis(69_000),
+    Duration::from_millis(134_700),
+];
+/// The `Subject` ID that identifies random choices about connection setup. This ID does not collide with any Kafka API key.
+const CONNECTING: u64 = 2_000;
+
+/// A connection that is still being established.
+#[derive(Clone, Debug)]
+pub(super) struct ConnectionAttempt {
+    since: Instant,
+    /// The number of SYN attempts that have been lost.
+    lost_syns: usize,
+    /// The time at which the client's connection setup timeout expires.
+    deadline: Instant,
+    obstacle: Obstacle,
+    /// The requests that are waiting for the connection, in send order.
+    held: VecDeque<Arc<Flight>>,
+}
+
+impl ConnectionAttempt {
+    /// Returns the time of the next SYN or of the client's timeout, whichever comes first.
+    fn due(&self) -> Instant {
+        let next = SYN_TIMES.get(self.lost_syns).map_or(self.deadline, |after| self.since.plus(*after));
+        next.min(self.deadline)
+    }
+}
+
+impl Transport {
+    /// Starts establishing a new connection. If a fault blocks the handshake in either direction, the client's requests wait for
+    /// the connection.
+    pub(super) fn begin_connecting(
+        &mut self,
+        opened: Connection,
+        trail: Trail,
+        slots: &Slots,
+        env: &mut SimEnv,
+    ) -> ConnectionNumber {
+        let Connection { number: connection, client, server, purpose, .. } = opened;
+        env.emit(env.id(client), trail, NetworkFact::ConnectionOpened { server: env.id(server), purpose, connection });
+        if let Some(obstacle) = self.send_syn(&opened, slots, env) {
+            let deadline = env.now.plus(self.setup_timeout(&opened, env));
+            let attempt = ConnectionAttempt { since: env.now, lost_syns: 1, deadline, obstacle, held: VecDeque::new() };
+            env.schedule_fault(attempt.due(), FaultTask::Connect(connection));
+            self.attempts.insert(connection, attempt);
+        }
+        connection
+    }
+
+    /// Returns the connections that a process is still trying to establish.
+    #[inline]
+    pub fn connecting_of(&self, client: ProcessIndex, slots: &Slots) -> Vec<(ProcessId, Purpose)> {
+        if self.attempts.is_empty() {
+            return Vec::new();
+        }
+        let connections = self.attempts.keys().filter_map(|number| self.network.get(*number));
+        let own = connections.filter(|connection| connection.client == client);
+        own.map(|connection| (slots[connection.server].id, connection.purpose)).collect()
+    }
+
+    /// Holds a request until its connection is established. Returns the request if the connection is already established.
+    pub(super) fn wait_for_connection(&mut self, flight: Arc<Flight>, env: &mut SimEnv) -> Option<Arc<Flight>> {
+        if self.attempts.is_empty() {
+            return Some(flight);
+        }
+        let Some(attempt) = self.attempts.get_mut(&flight.connection) else { return Some(flight) };
+        flight.report_held(attempt.obstacle, env);
+        attempt.held.push_back(flight);
+        None
+    }
+
+    /// Retries the connection handshake. If the setup timeout has expired, returns a reset for the client instead.
+    pub fn connect_again(&mut self, number: ConnectionNumber, slots: &Slots, env: &mut SimEnv) -> Option<Inbound> {
+        let mut attempt = self.attempts.remove(&number)?;
+        let connection @ Connection { client, server, purpose, .. } = *self.network.get(number)?;
+        if env.now >= attempt.deadline || attempt.lost_syns + 1 >= SYN_TIMES.len() {
+            *self.setup_failures.entry((client, server, purpose)).or_default() += 1;
+            self.drop_held(attempt.held, attempt.obstacle, env);
+            return Some(self.time_out(connection, CloseReason::SetupTimedOut));
+        }
+        if let Some(obstacle) = self.send_syn(&connection, slots, env) {
+            attempt.lost_syns += 1;
+            attempt.obstacle = obstacle;
+            env.schedule_fault(attempt.due(), FaultTask::Connect(number));
+            self.attempts.insert(number, attempt);
+            return None;
+        }
+        // The server may have restarted since the client started connecting.
+        self.network.get_mut(number)?.server_incarnation = slots[server].incarnation;
+        for flight in attempt.held {
+            let latency = self.latency_again(&flight, env);
+            self.schedule(flight, latency, env);
+        }
+        None
+    }
+
+    /// Drops the waiting requests of a client that has abandoned its connection attempt.
+    pub(super) fn stop_connecting(&mut self, number: ConnectionNumber, why: DropReason, env: &mut SimEnv) {
+        if let Some(attempt) = self.attempts.remove(&number) {
+            self.drop_held(attempt.held, (why, None), env);
+        }
+    }
+
+    /// Attempts the TCP handshake, and returns the reason if the handshake fails.
+    fn send_syn(&mut self, connection: &Connection, slots: &Slots, env: &mut SimEnv) -> Option<Obstacle> {
+        let Connection { client, server, purpose, .. } = *connection;
+        if let Some(fault) = self.links.cut(client, server).or_else(|| self.links.cut(server, client)) {
+            return Some((DropReason::Cut, Some(fault)));
+        }
+        if slots[server].is_silent() {
+            return Some((DropReason::DeadPeer, None));
+        }
+        // Make the random choice only if a packet loss fault is active.
+        let subject = Subject::link(env.id(client), env.id(server), CONNECTING);
+        if let Some((fault, ppm)) = self.links.for_message(client, server, None).loss
+            && env.choices.choose(ChoiceKind::Loss, subject, Odds::Chance { ppm }) == 1
+        {
+            return Some((DropReason::Loss, Some(fault)));
+        }
+        // A completed handshake resets the client's setup timeout (`ClusterConnectionStates.ready`). A server that is down refuses
+        // the connection, which does not reset the timeout.
+        if slots[server].is_up {
+            self.setup_failures.remove(&(client, server, purpose));
+        }
+        None
+    }
+
+    /// Returns the client's setup timeout for this connection.
+    fn setup_timeout(&self, connection: &Connection, env: &mut SimEnv) -> Duration {
+        let longest = SYN_TIMES.last().copied().unwrap_or(Duration::ZERO);
+        if connection.is_outside {
+            // External clients enforce their own timeouts.
+            return longest;
+        }
+        let (first, most) = env.setup.connection_setup_timeouts(connection.client);
+        let peer = (connection.client, connection.server, connection.purpose);
+        let failures = self.setup_failures.get(&peer).copied().unwrap_or(0);
+        let usual = first.0.saturating_mul(1 << failures.min(16)).min(most.0);
+        let odds = Odds::Range { low: usual - usual / 5, high: usual + usual / 5, quiet: usual };
+        let subject = Subject::link(env.id(connection.client), env.id(connection.server), CONNECTING + connection.purpose.number());
+        Duration(env.choices.choose(ChoiceKind::Backoff, subject, odds)).min(most).min(longest)
+    }
+}

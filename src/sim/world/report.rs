@@ -1,0 +1,128 @@
+//! Read-only access to the simulation state between state machine steps, for use by hosts and reports.
+
+use super::World;
+use crate::choice::Pin;
+use crate::ids::{BrokerId, ProcessId, Step};
+use crate::node::Node;
+use crate::scenario::{ChaosKind, FaultSpec};
+use crate::sim::disk::SimDisk;
+use crate::sim::process::Process;
+use crate::sim::report::FaultEffect;
+use crate::sim::transport::Flight;
+use crate::time::Instant;
+
+impl World {
+    /// Returns the number of processes.
+    #[must_use]
+    pub fn process_count(&self) -> usize {
+        self.slots.0.len()
+    }
+
+    /// A deprecated alias for [`World::process_count`].
+    #[deprecated(note = "renamed to `process_count`")]
+    #[must_use]
+    pub fn place_count(&self) -> usize {
+        self.process_count()
+    }
+
+    /// Returns the current simulated time, which is unaffected by clock faults.
+    #[must_use]
+    pub fn now(&self) -> Instant {
+        self.env.now
+    }
+
+    /// Returns the number of inputs that the simulated processes have handled so far.
+    #[must_use]
+    pub fn turns(&self) -> u64 {
+        self.turns
+    }
+
+    /// Returns the step number of the next event, which equals the number of events emitted so far.
+    #[must_use]
+    pub fn next_step(&self) -> Step {
+        self.env.events.next_step()
+    }
+
+    #[must_use]
+    pub fn is_over(&self) -> bool {
+        self.is_over
+    }
+
+    /// Returns the panic message if a failed state machine assertion ended the run.
+    #[must_use]
+    pub fn failed_assertion(&self) -> Option<&str> {
+        self.failed_assertion.as_deref().map(String::as_str)
+    }
+
+    /// Returns each process and whether it is running. Brokers come first, followed by controllers and then clients.
+    pub fn processes(&self) -> impl Iterator<Item = (ProcessId, bool)> {
+        self.slots.iter().map(|slot| (slot.id, slot.is_up))
+    }
+
+    /// Returns whether a server has the controller role, either alone or in combined mode.
+    #[must_use]
+    pub fn is_controller(&self, server: ProcessId) -> bool {
+        self.env.setup.controllers.contains(&server)
+    }
+
+    /// Returns whether a process has begun a controlled shutdown and has not terminated yet.
+    #[must_use]
+    pub fn is_shutting_down(&self, process: ProcessId) -> bool {
+        self.slots.iter().any(|slot| slot.id == process && slot.is_up && !slot.shutdown_faults.is_empty())
+    }
+
+    /// Returns the winner of the most recent metadata quorum election.
+    #[must_use]
+    pub fn controller(&self) -> Option<ProcessId> {
+        self.env.roles.controller()
+    }
+
+    /// Returns whether a broker is registered and unfenced according to the committed metadata.
+    #[must_use]
+    pub fn is_unfenced(&self, broker: BrokerId) -> bool {
+        self.env.roles.is_unfenced(broker)
+    }
+
+    /// Returns the pinned choices that the run has not used.
+    #[must_use]
+    pub fn unmet_pins(&self) -> Vec<Pin> {
+        self.env.choices.unmet_pins()
+    }
+
+    /// Returns the impact of each fault, listing scripted faults before random faults.
+    #[must_use]
+    pub fn fault_effects(&self) -> Vec<FaultEffect> {
+        self.faults.effects(&self.slots, &self.env)
+    }
+
+    /// Returns the scripted faults, including those that were added during the run.
+    pub(crate) fn scripted_faults(&self) -> Vec<FaultSpec> {
+        self.faults.scripted()
+    }
+
+    /// Returns the in-flight messages and their arrival times, in no particular order.
+    pub fn in_flight(&self) -> impl Iterator<Item = (Instant, &Flight)> {
+        self.env.queue.in_flight()
+    }
+
+    /// Returns the state machine of a running server. Tests use this method to compare a server's state with the trace. All other
+    /// code reads only the trace.
+    #[must_use]
+    pub fn node(&self, process: ProcessId) -> Option<&Node> {
+        match self.slots[self.env.index_of(process)].process.as_deref()? {
+            Process::Node(node) => Some(node),
+            Process::Producer(_) | Process::Consumer(_) | Process::Admin(_) | Process::Service(_) => None,
+        }
+    }
+
+    #[must_use]
+    pub fn disk(&self, process: ProcessId) -> &SimDisk {
+        &self.slots[self.env.index_of(process)].disk
+    }
+
+    /// Returns whether a random fault of this kind can be injected into the process now.
+    #[must_use]
+    pub fn may_be_struck(&self, process: ProcessId, kind: ChaosKind) -> bool {
+        self.chaos.bounds(&self.slots, &self.env).may_strike(kind, self.env.index_of(process))
+    }
+}
