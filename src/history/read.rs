@@ -132,14 +132,10 @@ impl<R: Read> Reader<R> {
     fn entry(&mut self) -> Result<Entry, HistoryError> {
         let mut entry = Entry { line: self.tokens.line(), ..Entry::default() };
         loop {
-            match self.tokens.next()? {
+            match self.scalar_token()? {
                 Token::Close => return Ok(entry),
                 Token::Keyword => {}
-                Token::Open(_) => {
-                    self.tokens.skip_to(self.tokens.depth() - 1)?;
-                    self.tokens.skip()?;
-                    continue;
-                }
+                // EDN allows any value as a map key, but the checker uses only keywords.
                 _ => {
                     self.tokens.skip()?;
                     continue;
@@ -155,10 +151,7 @@ impl<R: Read> Reader<R> {
                 }
                 b"type" => entry.entry_type = Some(self.entry_type()?),
                 b"f" => {
-                    let token = self.tokens.next()?;
-                    if let Token::Open(_) = token {
-                        self.tokens.skip_to(self.tokens.depth() - 1)?;
-                    }
+                    self.scalar_token()?;
                     entry.function = Some(Function::of(self.tokens.text()));
                     entry.note = match self.tokens.text() {
                         b"tribunal/keys" => Some(Note::Names),
@@ -167,33 +160,27 @@ impl<R: Read> Reader<R> {
                         _ => None,
                     };
                 }
-                b"time" => match self.tokens.next()? {
-                    Token::Number(time) => entry.time = u64::try_from(time).unwrap_or(0),
-                    Token::Open(_) => self.tokens.skip_to(self.tokens.depth() - 1)?,
-                    _ => {}
-                },
-                b"value" => self.value(&mut entry)?,
-                b"rebalance-log" => entry.rebalanced = self.rebalance_log()?,
-                b"seek-to-beginning?" => {
-                    let token = self.tokens.next()?;
-                    entry.starts_anew = token == Token::Other && self.tokens.text() == b"true";
-                    if let Token::Open(_) = token {
-                        self.tokens.skip_to(self.tokens.depth() - 1)?;
+                b"time" => {
+                    if let Token::Number(time) = self.scalar_token()? {
+                        entry.time = u64::try_from(time).unwrap_or(0);
                     }
                 }
-                b"client" => {
-                    entry.client = match self.tokens.next()? {
-                        Token::Text => Some(self.text()),
-                        Token::Open(_) => {
-                            self.tokens.skip_to(self.tokens.depth() - 1)?;
-                            None
-                        }
-                        _ => None,
-                    };
-                }
+                b"value" => self.value(&mut entry)?,
+                b"rebalance-log" => entry.rebalanced = self.rebalance_log()?,
+                b"seek-to-beginning?" => entry.starts_anew = self.scalar_token()? == Token::Other && self.tokens.text() == b"true",
+                b"client" => entry.client = (self.scalar_token()? == Token::Text).then(|| self.text()),
                 _ => self.tokens.skip()?,
             }
         }
+    }
+
+    /// Returns the next token. If that token opens a collection, skips the whole collection.
+    fn scalar_token(&mut self) -> Result<Token, HistoryError> {
+        let token = self.tokens.next()?;
+        if let Token::Open(_) = token {
+            self.tokens.skip_to(self.tokens.depth() - 1)?;
+        }
+        Ok(token)
     }
 
     fn entry_type(&mut self) -> Result<EntryType, HistoryError> {
@@ -386,7 +373,7 @@ impl<R> Reader<R> {
         let Some(process) = entry.process else { return error("this operation has no `:process`".to_owned()) };
         let Some(process) = process else {
             if let (Some(note), Some(form)) = (entry.note, entry.value.form) {
-                self.note(note, form);
+                self.annotate(note, form);
             }
             return Ok(());
         };
@@ -409,93 +396,98 @@ impl<R> Reader<R> {
             client: entry.client,
             line: entry.line,
         };
-        let waiting = self.invoked.remove(&process);
-        match (entry_type, waiting) {
+        // After an error, the pending invocation stays in place, so that `end` adds it to the valid prefix of the history.
+        let (outcome, waiting) = match (entry_type, self.invoked.get_mut(&process)) {
             (EntryType::Invocation, None) => {
                 self.invoked.insert(process, operation);
+                return Ok(());
             }
-            (EntryType::Invocation, Some(waiting)) => {
-                let line = waiting.line;
-                self.invoked.insert(process, waiting);
+            (EntryType::Invocation, Some(Operation { line, .. })) => {
                 return error(format!("process {process} invokes an operation before its operation on line {line} has completed"));
             }
             (EntryType::Completion(_), None) => {
                 return error(format!("process {process} completes an operation that it never invoked"));
             }
-            (EntryType::Completion(outcome), Some(waiting)) => {
-                if waiting.function != function {
-                    let (line, begun, ended) = (waiting.line, waiting.function.word(), function.word());
-                    self.invoked.insert(process, waiting);
-                    return error(format!("process {process} completes :{ended}, but it invoked :{begun} on line {line}"));
-                }
-                // An acknowledged record that is missing from the completion would escape every check.
-                let (invoked, completed) = (sends(&waiting), sends(&operation));
-                if outcome == OperationOutcome::Ok && completed < invoked.max(usize::from(function == Function::Send)) {
-                    let line = waiting.line;
-                    self.invoked.insert(process, waiting);
-                    return error(format!(
-                        "the `:value` of this :ok operation must list every record that was sent on line {line}, as in \
-                         [[:send key [offset value]]]"
-                    ));
-                }
-                (operation.invoked, operation.outcome) = (waiting.invoked, outcome);
-                // If a client crashed, its completion entry may omit the records that it tried to send.
-                if operation.actions.is_empty() && outcome != OperationOutcome::Ok {
-                    operation.actions = waiting.actions;
-                }
-                operation.actions.shrink_to_fit();
-                self.history.operations.push(operation);
-            }
+            (EntryType::Completion(outcome), Some(waiting)) => (outcome, waiting),
+        };
+        let line = waiting.line;
+        if waiting.function != function {
+            let (begun, ended) = (waiting.function.word(), function.word());
+            return error(format!("process {process} completes :{ended}, but it invoked :{begun} on line {line}"));
         }
+        // An acknowledged record that is missing from the completion would escape every check.
+        if outcome == OperationOutcome::Ok && sends(&operation) < sends(waiting).max(usize::from(function == Function::Send)) {
+            return error(format!(
+                "the `:value` of this :ok operation must list every record that was sent on line {line}, as in \
+                 [[:send key [offset value]]]"
+            ));
+        }
+        (operation.invoked, operation.outcome) = (waiting.invoked, outcome);
+        // If a client crashed, its completion entry may omit the records that it tried to send.
+        if operation.actions.is_empty() && outcome != OperationOutcome::Ok {
+            operation.actions = std::mem::take(&mut waiting.actions);
+        }
+        operation.actions.shrink_to_fit();
+        self.history.operations.push(operation);
+        self.invoked.remove(&process);
         Ok(())
     }
 
     /// Adds the operations that never completed, and marks their outcome as unknown.
     fn end(&mut self) {
         for (_, mut operation) in std::mem::take(&mut self.invoked) {
+            // Such an operation may still take effect at any later time.
             operation.completed.order = u64::MAX;
             self.history.operations.push(operation);
         }
     }
 
-    fn note(&mut self, note: Note, form: Form) {
-        let Some(pairs) = form.into_map() else { return };
-        match note {
-            Note::Names => {
-                for (key, name) in pairs {
-                    if let (Some(key), Some(Scalar::Text(name))) = (key.scalar().map(|key| self.key_of(key)), name.scalar()) {
-                        let name = self.history.texts.get(name as usize).cloned().unwrap_or_default();
-                        self.history.names.insert(key, name);
-                    }
-                }
-            }
-            Note::Removed => {
-                let mut removed = self.history.removed.take().unwrap_or_default();
-                for (key, ranges) in pairs {
-                    let (Some(key), Form::Sequence(ranges)) = (key.scalar().map(|key| self.key_of(key)), ranges) else { continue };
-                    removed.entry(key).or_default().extend(ranges.iter().filter_map(Form::range));
-                }
-                removed.values_mut().for_each(joined);
-                self.history.removed = Some(removed);
-            }
-            Note::NotPromised => {
-                for (anomaly, why) in pairs {
-                    let (why, keys) = match why {
-                        Form::Sequence(parts) => {
-                            let mut parts = parts.into_iter();
-                            let why = parts.next().unwrap_or(Form::Nil);
-                            let keys = parts.filter_map(|part| part.scalar()).map(|key| self.key_of(key)).collect();
-                            (why, Some(keys))
-                        }
-                        why => (why, None),
-                    };
-                    let text = |form: &Form| form.scalar().map(|scalar| self.history.scalar(scalar));
-                    if let (Some(anomaly), Some(why)) = (text(&anomaly), text(&why)) {
-                        self.history.unpromised.push(Unpromised { anomaly, why, keys });
-                    }
-                }
-            }
+    /// Adds one of Tribunal's annotations to the history. Annotations are optional and other tools may write anything in a nemesis
+    /// entry, so a part with an unexpected form is skipped rather than reported as an error.
+    fn annotate(&mut self, note: Note, form: Form) {
+        let Form::Map(pairs) = form else { return };
+        if note == Note::Removed {
+            // Even an empty list is significant, because it states that no record was removed.
+            self.history.removed.get_or_insert_default();
         }
+        for (subject, value) in pairs {
+            let _ = match note {
+                Note::Names => self.add_name(&subject, &value),
+                Note::Removed => self.add_removed(&subject, value),
+                Note::NotPromised => self.add_allowed_anomaly(&subject, value),
+            };
+        }
+        // The checker looks up offsets by binary search, so the ranges must be sorted and must not overlap.
+        self.history.removed.iter_mut().flat_map(BTreeMap::values_mut).for_each(joined);
+    }
+
+    /// Parses the name of a partition, such as `0 "orders-0"`.
+    fn add_name(&mut self, key: &Form, name: &Form) -> Option<()> {
+        let (key, Scalar::Text(name)) = (self.key_of(key.scalar()?), name.scalar()?) else { return None };
+        self.history.names.insert(key, self.history.texts.get(name as usize)?.clone());
+        Some(())
+    }
+
+    /// Parses the offset ranges that were removed from a partition, such as `0 [[0 40] [52 60]]`.
+    fn add_removed(&mut self, key: &Form, ranges: Form) -> Option<()> {
+        let (key, Form::Sequence(ranges)) = (self.key_of(key.scalar()?), ranges) else { return None };
+        self.history.removed.as_mut()?.entry(key).or_default().extend(ranges.iter().filter_map(Form::range));
+        Some(())
+    }
+
+    /// Parses an anomaly that is allowed in all partitions, such as `:duplicate "reason"`, or only in the listed partitions, such as
+    /// `:duplicate ["reason" 0 2]`.
+    fn add_allowed_anomaly(&mut self, anomaly: &Form, value: Form) -> Option<()> {
+        let (why, keys) = match value {
+            Form::Sequence(parts) => {
+                let (why, keys) = parts.split_first()?;
+                (why.scalar(), Some(keys.iter().filter_map(Form::scalar).map(|key| self.key_of(key)).collect()))
+            }
+            why => (why.scalar(), None),
+        };
+        let (anomaly, why) = (self.history.scalar(anomaly.scalar()?), self.history.scalar(why?));
+        self.history.unpromised.push(Unpromised { anomaly, why, keys });
+        Some(())
     }
 
     fn key_of(&mut self, scalar: Scalar) -> Key {

@@ -30,50 +30,27 @@ struct Graph {
     edges: Vec<(u32, Dependency)>,
 }
 
+/// Reports cycles that consist only of writes (G0), and cycles that contain at least one read (G1c).
 pub(super) fn judge(values: &Values<'_>, findings: &mut Findings<'_>, uses_write_order: bool) {
-    let mut data = reads(values);
-    if !data.is_empty() {
-        findings.count_case(CYCLE);
-        findings.count_case(CYCLE_REALTIME);
-    }
-    let writes = if uses_write_order { writes(values) } else { Vec::new() };
-    if !writes.is_empty() {
-        findings.count_case(WRITE_CYCLE);
-        findings.count_case(WRITE_CYCLE_REALTIME);
-    }
-    if data.is_empty() && writes.is_empty() {
+    let (reads, writes) = (reads(values), if uses_write_order { writes(values) } else { Vec::new() });
+    if reads.is_empty() && writes.is_empty() {
         return;
     }
-    let operations = values.history.operations.len();
-    let times = real_time(values);
-    let search = |anomaly, wanted| Search { anomaly, wanted, nodes: operations, edges: &[], known: None };
-    let of_writes = search(WRITE_CYCLE, Dependency::WriteWrite);
-    let known_writes = find(values, findings, &Search { edges: &writes, ..of_writes });
-    data.extend(&writes);
-    let of_data = search(CYCLE, Dependency::WriteRead);
-    let known = find(values, findings, &Search { edges: &data, ..of_data });
+    let real_time = real_time(values);
+    // Search twice, first without the real-time edges and then with them. A cycle that needs a real-time edge is a weaker anomaly:
+    // a serial order of the operations exists, but it is not the order in which they ran.
+    let mut search = |anomaly, real_time_anomaly, wanted, edges: &[Edge]| {
+        findings.count_case(anomaly);
+        findings.count_case(real_time_anomaly);
+        let reported = find(values, findings, anomaly, wanted, edges, None);
+        find(values, findings, real_time_anomaly, wanted, &[edges, &real_time].concat(), Some(&reported));
+    };
     if !writes.is_empty() {
-        let edges = [&*writes, &*times].concat();
-        let in_time =
-            Search { anomaly: WRITE_CYCLE_REALTIME, nodes: operations * 2, edges: &edges, known: Some(&known_writes), ..of_writes };
-        find(values, findings, &in_time);
+        search(WRITE_CYCLE, WRITE_CYCLE_REALTIME, Dependency::WriteWrite, &writes);
     }
-    data.extend(&times);
-    let in_time = Search { anomaly: CYCLE_REALTIME, nodes: operations * 2, edges: &data, known: Some(&known), ..of_data };
-    find(values, findings, &in_time);
-}
-
-/// The parameters of one cycle search.
-#[derive(Clone, Copy)]
-struct Search<'s> {
-    anomaly: &'static str,
-    /// A cycle must contain at least one dependency of this kind.
-    wanted: Dependency,
-    nodes: usize,
-    edges: &'s [Edge],
-    /// The strongly connected components of the graph when real-time edges are excluded. The cycles in these components have
-    /// already been reported.
-    known: Option<&'s [u32]>,
+    if !reads.is_empty() {
+        search(CYCLE, CYCLE_REALTIME, Dependency::WriteRead, &[reads, writes].concat());
+    }
 }
 
 fn node(index: usize) -> u32 {
@@ -137,16 +114,26 @@ fn real_time(values: &Values<'_>) -> Vec<Edge> {
     edges
 }
 
-/// Reports one cycle per strongly connected component, and returns the component of each node.
-fn find(values: &Values<'_>, findings: &mut Findings<'_>, search: &Search<'_>) -> Vec<u32> {
-    let Search { anomaly, wanted, nodes, edges, known } = *search;
+/// Reports one cycle for each strongly connected component that contains a `wanted` edge, and returns the component of each node.
+/// If `edges` includes the real-time edges, `reported` holds the components without them, whose cycles are not reported again.
+fn find(
+    values: &Values<'_>,
+    findings: &mut Findings<'_>,
+    anomaly: &'static str,
+    wanted: Dependency,
+    edges: &[Edge],
+    reported: Option<&[u32]>,
+) -> Vec<u32> {
+    // Real-time edges add one node for the completion of each operation.
+    let nodes = values.history.operations.len() * if reported.is_some() { 2 } else { 1 };
     let graph = Graph::of(nodes, edges);
     let components = graph.components();
     let component = |node: u32| components.get(node as usize);
-    let is_told = |from: u32, to: u32| known.is_some_and(|known| known.get(from as usize) == known.get(to as usize));
+    let is_reported = |from: u32, to: u32| reported.is_some_and(|known| known.get(from as usize) == known.get(to as usize));
     let mut is_shown = vec![false; nodes];
     for (from, to, dependency) in edges {
-        if *dependency != wanted || component(*from) != component(*to) || is_told(*from, *to) {
+        // An edge lies on a cycle exactly if both of its ends are in the same component.
+        if *dependency != wanted || component(*from) != component(*to) || is_reported(*from, *to) {
             continue;
         }
         let Some(is_shown) = component(*from).and_then(|component| is_shown.get_mut(*component as usize)) else { continue };
@@ -155,6 +142,7 @@ fn find(values: &Values<'_>, findings: &mut Findings<'_>, search: &Search<'_>) -
         }
         findings.add(anomaly, None, || {
             let mut path = graph.path(*to, *from, &components);
+            // Completion nodes are not operations, so they would mean nothing to the reader.
             path.retain(|node| (*node as usize) < values.history.operations.len());
             let clients: Vec<String> = path.iter().take(8).map(|node| values.client(*node as usize)).collect();
             let more = if path.len() > 8 { format!(" and {} more", path.len() - 8) } else { String::new() };
@@ -166,6 +154,7 @@ fn find(values: &Values<'_>, findings: &mut Findings<'_>, search: &Search<'_>) -
 
 impl Graph {
     fn of(nodes: usize, edges: &[Edge]) -> Self {
+        // This is a counting sort by source node. A history can have millions of nodes, so one list per node would be too slow.
         let mut starts = vec![0_u32; nodes + 1];
         for (from, ..) in edges {
             if let Some(count) = starts.get_mut(*from as usize + 1) {
@@ -194,7 +183,8 @@ impl Graph {
         self.edges.get(at(node as usize)..at(node as usize + 1)).unwrap_or_default()
     }
 
-    /// Returns the strongly connected component of each node, using an iterative version of Tarjan's algorithm.
+    /// Returns the strongly connected component of each node, using an iterative version of Tarjan's algorithm. The recursive
+    /// version would overflow the stack, because the real-time chain is as long as the history.
     fn components(&self) -> Vec<u32> {
         const UNSEEN: u32 = u32::MAX;
         let nodes = self.starts.len() - 1;
@@ -202,6 +192,7 @@ impl Graph {
         let mut component = vec![UNSEEN; nodes];
         let (mut count, mut components) = (0, 0);
         let mut open: Vec<u32> = Vec::new();
+        // Each entry replaces a stack frame, and holds a node and the index of its next edge.
         let mut visits: Vec<(u32, usize)> = Vec::new();
         let get = |list: &[u32], node: u32| list.get(node as usize).copied().unwrap_or(UNSEEN);
         let set = |list: &mut [u32], node: u32, value: u32| {

@@ -188,6 +188,7 @@ fn judge_losses(values: &Values<'_>, findings: &mut Findings<'_>) {
         }
         let is_ok = values.history.operations.get(writer).is_some_and(|writer| writer.outcome == OperationOutcome::Ok);
         let bound = bounds.get(key.0 as usize).copied().flatten();
+        // A record is lost only if a consumer has read past it. Otherwise, the consumers may merely have stopped too early.
         let is_passed = values.bounds(value).zip(bound).is_some_and(|((_, last), bound)| last <= bound);
         if is_ok {
             findings.count_case(UNSEEN);

@@ -83,6 +83,7 @@ fn judge_reads(values: &Values<'_>, findings: &mut Findings<'_>, number: usize, 
     if operation.outcome == OperationOutcome::Ok {
         last.insert((operation.process, key), *newest);
     }
+    // A rebalance during the poll can move the position within this partition, so a jump is then not an anomaly.
     if !operation.keys.contains(&key) {
         for pair in read.windows(2) {
             if let [before, after] = pair {
@@ -101,6 +102,7 @@ fn judge_sends(values: &Values<'_>, findings: &mut Findings<'_>, number: usize, 
     if operation.outcome != OperationOutcome::Fail
         && let Some(before) = last.insert((operation.process, key), *newest)
     {
+        // Only the order is checked, because other producers can write between two operations of this process.
         findings.count_case(NONMONOTONIC_SEND);
         let pair = Pair { operation: number, before, after: *first };
         if places(values, findings, pair).is_some_and(|(before, after)| after <= before) {

@@ -115,7 +115,7 @@ struct Consumer {
     rebalanced: BTreeSet<Key>,
 }
 
-/// The relative order of history entries that come from the same event.
+/// The relative order of history entries that come from the same event. The gaps leave room for [`Moment::next`].
 #[derive(Clone, Copy)]
 enum Phase {
     /// A consumer releases a partition in order to reassign it at a different position.
@@ -176,6 +176,7 @@ impl Recorder<'_> {
                 of_partition.take(*records as usize).for_each(|send| send.is_repeated = true);
             }
             ClientFact::TransactionCalled { call: TransactionCall::Begin, .. } => {
+                // If the previous transaction is still open, neither its commit nor its abort succeeded, so its outcome is unknown.
                 self.end_transaction(client, OperationOutcome::Info, invoked);
                 let process = self.idle_process(client);
                 let transaction = OpenTransaction { process, invoked: invoked.next(), sends: Vec::new() };
@@ -304,6 +305,7 @@ impl Recorder<'_> {
         let is_own =
             matches!(why, PositionReason::Beginning | PositionReason::End | PositionReason::Seek | PositionReason::Timestamp);
         let all: Vec<Key> = consumer.assigned.iter().copied().collect();
+        // The checker forgets a position only when its partition is unassigned, so a seek first removes the partition.
         if is_known && is_own {
             let others = all.iter().copied().filter(|other| *other != key).collect();
             self.assign(event.process, Function::Assign, others, moment(event, Phase::Released));

@@ -191,6 +191,7 @@ fn ends_at(draft: &Draft, end: Duration) -> Draft {
             for key in ["restart-after", "heal-after", "resume-after"] {
                 if time_of(table, key).is_some_and(|after| begins.plus(after) >= end) {
                     table.remove(key);
+                    // A fault that never ends must say so, except for a crash.
                     if key != "restart-after" {
                         table.insert("heal".to_owned(), Value::String("never".to_owned()));
                     }
@@ -236,10 +237,11 @@ pub(super) fn with_moved_fault(draft: &Draft) -> Vec<Draft> {
 /// number of heartbeat and fetch events.
 pub(super) fn earlier(draft: &Draft) -> Vec<Draft> {
     let Some(duration) = time_of(&draft.0, "duration") else { return Vec::new() };
+    // Shift by multiples of 100 ms, so that round times stay round.
     let parts = [8, 6, 5, 4, 3, 2, 1].map(|tenths| duration.0 * tenths / 10 / 100_000 * 100_000);
     let shifted = parts.into_iter().filter(|by| *by > 0).map(|by| {
         let mut shifted = draft.clone();
-        shift(&mut shifted.0, Duration(by));
+        shift_after(&mut shifted.0, Duration::ZERO, Duration(by));
         shifted
     });
     shifted.collect()
@@ -267,10 +269,6 @@ pub(super) fn closer(draft: &Draft) -> Vec<Draft> {
 
 /// The scenario keys whose values are points in time. Under any other key, a time is a duration.
 const POINTS: [&str; 6] = ["at", "from", "until", "start", "stop", "duration"];
-
-fn shift(table: &mut Table, by: Duration) {
-    shift_after(table, Duration::ZERO, by);
-}
 
 /// Subtracts `by` from every scheduled time after `from`. The adjusted times are never earlier than `from`.
 fn shift_after(table: &mut Table, from: Duration, by: Duration) {

@@ -160,12 +160,14 @@ impl<'a> Search<'a> {
                 None => break,
             }
         }
+        // Prefer a larger scenario in which every fault matters to a smaller one that `run` would warn about.
         if let Some(effective) = self.effective.take().filter(|_| !self.measured.idle_faults.is_empty()) {
             (self.best, self.measured) = effective;
         }
     }
 
     fn remove(&mut self) {
+        // Shorten the run first, because that makes every later candidate cheaper to test.
         self.keep_first(&edits::sooner(&self.best));
         for list in edits::LISTS {
             // Remove large chunks first, because most of a chaos scenario is irrelevant to the failure.
@@ -211,6 +213,7 @@ impl<'a> Search<'a> {
             match self.first(&changed) {
                 Some((index, draft, measured)) => {
                     self.keep(draft, measured);
+                    // Each edit appears once for each seed, so convert the candidate's index back to the edit's index.
                     done += index / (self.other_seeds + 1);
                 }
                 None => break,
@@ -244,6 +247,7 @@ impl<'a> Search<'a> {
     fn first(&mut self, changed: &[Draft]) -> Option<(usize, Draft, Measured)> {
         // A simpler scenario is accepted even if its run has up to 5% more events than the best run so far.
         let twentieth = self.measured.events / 20;
+        // An edit that only shortens the run must save at least 5%, so that the search does not proceed in tiny steps.
         let limit = if self.may_grow { self.measured.events.saturating_add(twentieth) } else { self.measured.events - twentieth };
         let (evaluate, best, budget) = (self.evaluate, &self.best, self.budget);
         let one = |index: u64| {
@@ -289,6 +293,7 @@ impl<'a> Search<'a> {
                 Scripted::Admin(table) => draft.list("admin").push(Value::Table(table)),
             }
         }
+        // A scripted crash is immediate, whereas a random crash can interrupt a process. Pinning the crash points preserves that.
         let is_crash_point = |pin: &&Pin| pin.kind == ChoiceKind::CrashPoint;
         add_choices(&mut draft, &scenario, seen.choices.iter().filter(is_crash_point));
         // Drop any fault that would outlast the run or that a scenario file cannot express.
@@ -320,11 +325,7 @@ impl<'a> Search<'a> {
         if !self.keep_first(&[without]) {
             return;
         }
-        let mut size = self.best.count("choices");
-        while size > 0 {
-            self.sweep(&|draft| edits::without_neighbours(draft, "choices", size));
-            size /= 2;
-        }
+        self.sweep_halves("choices", &edits::without_neighbours);
         if self.best.count("choices") > PINS_MAX {
             (self.best, self.measured) = with_luck;
         } else {

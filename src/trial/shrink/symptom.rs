@@ -171,6 +171,7 @@ impl Symptom {
         let mut cost = ran.summary.events;
         let mut is_shown = self.violation.as_ref().is_none_or(|violation| violation.is_in(&ran))
             && self.harm.as_ref().is_none_or(|harm| harm.is_in(&ran));
+        // An edit such as removing a producer can itself make a client wait, so a second run verifies that the faults are the cause.
         if let Some(wait) = self.wait().filter(|wait| is_shown && wait.needs_faults()) {
             let control = run_without_faults(scenario, scenario.seed);
             cost += control.summary.events;
