@@ -31,7 +31,7 @@ impl History {
                 return ReadHistory { history: Self::default(), error: Some(error) };
             }
         };
-        let mut reader = Reader {
+        let mut reader = EdnReader {
             tokens: Tokens::new(input),
             history: Self::default(),
             known_keys: BTreeMap::new(),
@@ -46,7 +46,7 @@ impl History {
     }
 }
 
-struct Reader<R> {
+struct EdnReader<R> {
     tokens: Tokens<R>,
     history: History,
     known_keys: BTreeMap<Scalar, Key>,
@@ -68,7 +68,7 @@ enum EntryType {
 
 /// The contents of one EDN map.
 #[derive(Debug, Default)]
-struct Entry {
+struct EdnEntry {
     line: u64,
     time: u64,
     /// The process number. The value is `Some(None)` if the process is not a client, such as Jepsen's nemesis.
@@ -76,7 +76,7 @@ struct Entry {
     entry_type: Option<EntryType>,
     function: Option<Function>,
     /// The kind of Tribunal annotation that this entry contains, if any.
-    note: Option<Note>,
+    note: Option<Annotation>,
     value: EntryValue,
     /// The error to report if this entry is a client operation with an invalid `:value`. Nemesis entries may have arbitrary values.
     value_error: Option<HistoryError>,
@@ -94,7 +94,7 @@ struct EntryValue {
 
 /// The kinds of annotation that Tribunal adds to a history, beyond what Jepsen's checker needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Note {
+enum Annotation {
     Names,
     Removed,
     NotPromised,
@@ -109,7 +109,7 @@ enum Form {
     Map(Vec<(Form, Form)>),
 }
 
-impl<R: Read> Reader<R> {
+impl<R: Read> EdnReader<R> {
     fn read_all(&mut self) -> Result<(), HistoryError> {
         loop {
             match self.tokens.next()? {
@@ -129,8 +129,8 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    fn entry(&mut self) -> Result<Entry, HistoryError> {
-        let mut entry = Entry { line: self.tokens.line(), ..Entry::default() };
+    fn entry(&mut self) -> Result<EdnEntry, HistoryError> {
+        let mut entry = EdnEntry { line: self.tokens.line(), ..EdnEntry::default() };
         loop {
             match self.scalar_token()? {
                 Token::Close => return Ok(entry),
@@ -154,9 +154,9 @@ impl<R: Read> Reader<R> {
                     self.scalar_token()?;
                     entry.function = Some(Function::of(self.tokens.text()));
                     entry.note = match self.tokens.text() {
-                        b"tribunal/keys" => Some(Note::Names),
-                        b"tribunal/removed" => Some(Note::Removed),
-                        b"tribunal/not-promised" => Some(Note::NotPromised),
+                        b"tribunal/keys" => Some(Annotation::Names),
+                        b"tribunal/removed" => Some(Annotation::Removed),
+                        b"tribunal/not-promised" => Some(Annotation::NotPromised),
                         _ => None,
                     };
                 }
@@ -195,7 +195,7 @@ impl<R: Read> Reader<R> {
     }
 
     /// Parses the `:value` of an operation, which is a list of either keys or actions, or the map of an annotation.
-    fn value(&mut self, entry: &mut Entry) -> Result<(), HistoryError> {
+    fn value(&mut self, entry: &mut EdnEntry) -> Result<(), HistoryError> {
         let depth = self.tokens.depth();
         match self.tokens.next()? {
             Token::Open(Bracket::Vector | Bracket::List | Bracket::Set) => {}
@@ -361,9 +361,9 @@ impl<R: Read> Reader<R> {
     }
 }
 
-impl<R> Reader<R> {
+impl<R> EdnReader<R> {
     /// Adds a parsed map to the history. An invocation stays pending until its completion is parsed.
-    fn add(&mut self, entry: Entry) -> Result<(), HistoryError> {
+    fn add(&mut self, entry: EdnEntry) -> Result<(), HistoryError> {
         let error = |message: String| Err(HistoryError { line: entry.line, message });
         self.count += 1;
         self.records += entry.value.actions.len() as u64 + 1;
@@ -444,17 +444,17 @@ impl<R> Reader<R> {
 
     /// Adds one of Tribunal's annotations to the history. Annotations are optional and other tools may write anything in a nemesis
     /// entry, so a part with an unexpected form is skipped rather than reported as an error.
-    fn annotate(&mut self, note: Note, form: Form) {
+    fn annotate(&mut self, note: Annotation, form: Form) {
         let Form::Map(pairs) = form else { return };
-        if note == Note::Removed {
+        if note == Annotation::Removed {
             // Even an empty list is significant, because it states that no record was removed.
             self.history.removed.get_or_insert_default();
         }
         for (subject, value) in pairs {
             let _ = match note {
-                Note::Names => self.add_name(&subject, &value),
-                Note::Removed => self.add_removed(&subject, value),
-                Note::NotPromised => self.add_allowed_anomaly(&subject, value),
+                Annotation::Names => self.add_name(&subject, &value),
+                Annotation::Removed => self.add_removed(&subject, value),
+                Annotation::NotPromised => self.add_allowed_anomaly(&subject, value),
             };
         }
         // The checker looks up offsets by binary search, so the ranges must be sorted and must not overlap.

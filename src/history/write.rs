@@ -10,15 +10,15 @@ use super::{Action, Function, History, Key, Moment, Operation, OperationOutcome,
 impl History {
     /// Writes the history to `out` as EDN. Returns any I/O error from `out`.
     pub fn write(&self, out: &mut dyn Write) -> io::Result<()> {
-        let mut entries: Vec<(Moment, i64, Line<'_>)> = Vec::with_capacity(self.operations.len() * 2 + self.faults.len());
+        let mut entries: Vec<(Moment, i64, EdnLine<'_>)> = Vec::with_capacity(self.operations.len() * 2 + self.faults.len());
         for operation in &self.operations {
-            entries.push((operation.invoked, operation.process, Line::Invocation(operation)));
+            entries.push((operation.invoked, operation.process, EdnLine::Invocation(operation)));
             // An operation that never completed has no completion line.
             if operation.completed.order < u64::MAX {
-                entries.push((operation.completed, operation.process, Line::Completion(operation)));
+                entries.push((operation.completed, operation.process, EdnLine::Completion(operation)));
             }
         }
-        entries.extend(self.faults.iter().map(|(at, text)| (*at, -1, Line::Fault(text))));
+        entries.extend(self.faults.iter().map(|(at, text)| (*at, -1, EdnLine::Fault(text))));
         entries.sort_by_key(|(moment, process, _)| (moment.order, *process));
 
         let (mut line, mut index) = (String::new(), 0);
@@ -37,9 +37,9 @@ impl History {
         }
         for (moment, _, entry) in &entries {
             put(moment.time, &|line| match entry {
-                Line::Invocation(operation) => self.put_operation(line, operation, None),
-                Line::Completion(operation) => self.put_operation(line, operation, Some(operation.outcome)),
-                Line::Fault(text) => {
+                EdnLine::Invocation(operation) => self.put_operation(line, operation, None),
+                EdnLine::Completion(operation) => self.put_operation(line, operation, Some(operation.outcome)),
+                EdnLine::Fault(text) => {
                     line.push_str(":process :nemesis, :type :info, :f :fault, :value ");
                     put_text(line, text);
                 }
@@ -153,7 +153,7 @@ impl History {
     }
 }
 
-enum Line<'h> {
+enum EdnLine<'h> {
     Invocation(&'h Operation),
     Completion(&'h Operation),
     Fault(&'h str),

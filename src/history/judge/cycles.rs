@@ -15,19 +15,19 @@ use super::values::Values;
 use crate::history::{Function, OperationOutcome};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Dependency {
+enum DependencyKind {
     WriteWrite,
     WriteRead,
     RealTime,
 }
 
 /// A dependency edge, given as its source node, target node and kind.
-type Edge = (u32, u32, Dependency);
+type Edge = (u32, u32, DependencyKind);
 
 /// A directed graph that stores each node's outgoing edges contiguously.
 struct Graph {
     starts: Vec<u32>,
-    edges: Vec<(u32, Dependency)>,
+    edges: Vec<(u32, DependencyKind)>,
 }
 
 /// Reports cycles that consist only of writes (G0), and cycles that contain at least one read (G1c).
@@ -46,10 +46,10 @@ pub(super) fn judge(values: &Values<'_>, findings: &mut Findings<'_>, uses_write
         find(values, findings, real_time_anomaly, wanted, &[edges, &real_time].concat(), Some(&reported));
     };
     if !writes.is_empty() {
-        search(WRITE_CYCLE, WRITE_CYCLE_REALTIME, Dependency::WriteWrite, &writes);
+        search(WRITE_CYCLE, WRITE_CYCLE_REALTIME, DependencyKind::WriteWrite, &writes);
     }
     if !reads.is_empty() {
-        search(CYCLE, CYCLE_REALTIME, Dependency::WriteRead, &[reads, writes].concat());
+        search(CYCLE, CYCLE_REALTIME, DependencyKind::WriteRead, &[reads, writes].concat());
     }
 }
 
@@ -63,7 +63,7 @@ fn reads(values: &Values<'_>) -> Vec<Edge> {
     for reader in 0..values.history.operations.len() {
         let writers = values.actions(reader).filter(|(action, _)| action.is_read).filter_map(|(_, value)| values.writer(value));
         for writer in writers.filter(|writer| *writer != reader) {
-            let edge = (node(writer), node(reader), Dependency::WriteRead);
+            let edge = (node(writer), node(reader), DependencyKind::WriteRead);
             // The records of one transaction are usually read together, so skip consecutive duplicate edges.
             if edges.last() != Some(&edge) {
                 edges.push(edge);
@@ -80,7 +80,7 @@ fn writes(values: &Values<'_>) -> Vec<Edge> {
         _ => None,
     });
     let others = pairs.filter(|(before, after)| before != after);
-    others.map(|(before, after)| (node(before), node(after), Dependency::WriteWrite)).collect()
+    others.map(|(before, after)| (node(before), node(after), DependencyKind::WriteWrite)).collect()
 }
 
 /// Returns the real-time edges, which place operation A before operation B if A completed before B started. The completion of
@@ -105,10 +105,10 @@ fn real_time(values: &Values<'_>) -> Vec<Edge> {
     for (_, is_completion, number) in moments {
         if is_completion {
             let completion = node(operations.len() + number);
-            edges.push((node(number), completion, Dependency::RealTime));
-            edges.extend(latest.replace(completion).map(|earlier| (earlier, completion, Dependency::RealTime)));
+            edges.push((node(number), completion, DependencyKind::RealTime));
+            edges.extend(latest.replace(completion).map(|earlier| (earlier, completion, DependencyKind::RealTime)));
         } else {
-            edges.extend(latest.map(|earlier| (earlier, node(number), Dependency::RealTime)));
+            edges.extend(latest.map(|earlier| (earlier, node(number), DependencyKind::RealTime)));
         }
     }
     edges
@@ -120,7 +120,7 @@ fn find(
     values: &Values<'_>,
     findings: &mut Findings<'_>,
     anomaly: &'static str,
-    wanted: Dependency,
+    wanted: DependencyKind,
     edges: &[Edge],
     reported: Option<&[u32]>,
 ) -> Vec<u32> {
@@ -167,7 +167,7 @@ impl Graph {
             *start = sum;
         }
         let mut free = starts.clone();
-        let mut sorted = vec![(0, Dependency::RealTime); edges.len()];
+        let mut sorted = vec![(0, DependencyKind::RealTime); edges.len()];
         for (from, to, dependency) in edges {
             let Some(next) = free.get_mut(*from as usize) else { continue };
             if let Some(edge) = sorted.get_mut(*next as usize) {
@@ -178,7 +178,7 @@ impl Graph {
         Self { starts, edges: sorted }
     }
 
-    fn next(&self, node: u32) -> &[(u32, Dependency)] {
+    fn next(&self, node: u32) -> &[(u32, DependencyKind)] {
         let at = |index: usize| self.starts.get(index).map_or(0, |start| *start as usize);
         self.edges.get(at(node as usize)..at(node as usize + 1)).unwrap_or_default()
     }

@@ -12,11 +12,11 @@ use super::values::{ValueId, Values};
 use crate::history::{Function, Key, Operation, OperationOutcome};
 
 /// The last record that each Jepsen process read from or sent to each partition.
-type LastRecords = BTreeMap<(i64, Key), Seen>;
+type LastRecords = BTreeMap<(i64, Key), ObservedValue>;
 
 /// A value and the offset at which a client observed it.
 #[derive(Clone, Copy)]
-struct Seen {
+struct ObservedValue {
     value: ValueId,
     offset: Option<u64>,
 }
@@ -25,8 +25,8 @@ struct Seen {
 #[derive(Clone, Copy)]
 struct Pair {
     operation: usize,
-    before: Seen,
-    after: Seen,
+    before: ObservedValue,
+    after: ObservedValue,
 }
 
 pub(super) fn judge(values: &Values<'_>, findings: &mut Findings<'_>) {
@@ -50,9 +50,10 @@ pub(super) fn judge(values: &Values<'_>, findings: &mut Findings<'_>) {
 }
 
 /// Returns the records that an operation read or sent, grouped by partition.
-fn by_key(values: &Values<'_>, operation: usize, is_read: bool) -> Vec<Vec<Seen>> {
+fn by_key(values: &Values<'_>, operation: usize, is_read: bool) -> Vec<Vec<ObservedValue>> {
     let wanted = values.actions(operation).filter(|(action, _)| action.is_read == is_read);
-    let mut all: Vec<(Key, Seen)> = wanted.map(|(action, value)| (action.key, Seen { value, offset: action.offset })).collect();
+    let mut all: Vec<(Key, ObservedValue)> =
+        wanted.map(|(action, value)| (action.key, ObservedValue { value, offset: action.offset })).collect();
     // The sort is stable, so the records of each partition keep their order.
     all.sort_by_key(|(key, _)| *key);
     all.chunk_by(|left, right| left.0 == right.0).map(|of_key| of_key.iter().map(|(_, seen)| *seen).collect()).collect()
@@ -70,7 +71,7 @@ fn forget_others(last: &mut LastRecords, operation: &Operation) {
     }
 }
 
-fn judge_reads(values: &Values<'_>, findings: &mut Findings<'_>, number: usize, read: &[Seen], last: &mut LastRecords) {
+fn judge_reads(values: &Values<'_>, findings: &mut Findings<'_>, number: usize, read: &[ObservedValue], last: &mut LastRecords) {
     let (Some(operation), Some((first, newest))) = (values.history.operations.get(number), read.first().zip(read.last())) else {
         return;
     };
@@ -94,7 +95,7 @@ fn judge_reads(values: &Values<'_>, findings: &mut Findings<'_>, number: usize, 
     }
 }
 
-fn judge_sends(values: &Values<'_>, findings: &mut Findings<'_>, number: usize, sent: &[Seen], last: &mut LastRecords) {
+fn judge_sends(values: &Values<'_>, findings: &mut Findings<'_>, number: usize, sent: &[ObservedValue], last: &mut LastRecords) {
     let (Some(operation), Some((first, newest))) = (values.history.operations.get(number), sent.first().zip(sent.last())) else {
         return;
     };
@@ -123,7 +124,7 @@ fn places(values: &Values<'_>, findings: &Findings<'_>, pair: Pair) -> Option<(u
     // A duplicated record has only one position in Jepsen's version order, so the record's second occurrence appears to be out of
     // order. If duplicates are allowed, use the offset at which each occurrence was observed instead.
     let is_exact = is_copy && findings.standing(DUPLICATE, Some(values.key(pair.after.value))) != Standing::Bad;
-    let place = |seen: Seen| match seen.offset.filter(|_| is_exact) {
+    let place = |seen: ObservedValue| match seen.offset.filter(|_| is_exact) {
         Some(offset) => values.index_at(values.key(seen.value), offset),
         None => values.index(seen.value),
     };
@@ -143,7 +144,7 @@ fn judge_pair(values: &Values<'_>, findings: &mut Findings<'_>, pair: Pair, skip
 fn add(values: &Values<'_>, findings: &mut Findings<'_>, anomaly: &'static str, pair: Pair) {
     findings.add(anomaly, Some(values.key(pair.after.value)), || {
         let verb = if matches!(anomaly, INT_SEND_SKIP | INT_NONMONOTONIC_SEND | NONMONOTONIC_SEND) { "sent" } else { "read" };
-        let text = |seen: Seen| values.text_at(seen.value, seen.offset);
+        let text = |seen: ObservedValue| values.text_at(seen.value, seen.offset);
         let is_copy = [pair.before, pair.after].iter().any(|seen| values.places(seen.value) > 1);
         let note = if is_copy { ", and one of these values is duplicated in the log" } else { "" };
         format!("{} {verb} {} immediately after {}{note}", values.client(pair.operation), text(pair.after), text(pair.before))

@@ -9,7 +9,7 @@ use crate::ids::{Digest, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPart
 use crate::trace::View;
 use crate::trace::view::{Cell, PartitionView, ReplicaView, TransactionOutcome, TransactionRole};
 
-use super::{Action, Function, Key, Moment, Operation, Recorder, Scalar};
+use super::{Action, Function, HistoryRecorder, Key, Moment, Operation, Scalar};
 use crate::history::{Unpromised, joined};
 
 /// The records of open and aborted transactions, based on the state of the logs at the end of the run.
@@ -100,7 +100,7 @@ fn readable(partition: &PartitionView, replica: &ReplicaView, hidden: &Hidden) -
     (cells.map(|cell| (cell.offset, cell.digest)).collect(), end)
 }
 
-impl Recorder<'_> {
+impl HistoryRecorder<'_> {
     /// Returns the partitions of all non-internal topics that have not been deleted.
     fn data_partitions<'v>(&self, view: &'v View) -> Vec<&'v PartitionView> {
         let is_data = |partition: &&PartitionView| {

@@ -37,7 +37,7 @@ use values::Values;
 #[must_use]
 pub fn record(events: &[Event], promises: &Promises) -> History {
     let view = View::of(events);
-    let mut recorder = Recorder {
+    let mut recorder = HistoryRecorder {
         values: Values::of(events),
         hidden: Hidden::of(events, &view),
         promises,
@@ -54,7 +54,7 @@ pub fn record(events: &[Event], promises: &Promises) -> History {
     for event in events {
         recorder.observe(event);
     }
-    let end = events.last().map_or(Moment::default(), |event| moment(event, Phase::End));
+    let end = events.last().map_or(Moment::default(), |event| moment(event, EntryOrder::End));
     recorder.end_all(end);
     recorder.join_overtaken();
     recorder.read_all(&view, end);
@@ -64,7 +64,7 @@ pub fn record(events: &[Event], promises: &Promises) -> History {
     recorder.history
 }
 
-struct Recorder<'r> {
+struct HistoryRecorder<'r> {
     values: Values,
     hidden: Hidden,
     promises: &'r Promises,
@@ -73,8 +73,8 @@ struct Recorder<'r> {
     keys: BTreeMap<TopicPartition, Key>,
     /// The name of each client, as an index into the history's string table.
     clients: BTreeMap<ProcessId, u32>,
-    producers: BTreeMap<ProcessId, Producer>,
-    consumers: BTreeMap<ProcessId, Consumer>,
+    producers: BTreeMap<ProcessId, RecordedProducer>,
+    consumers: BTreeMap<ProcessId, RecordedConsumer>,
     /// The number of Jepsen processes allocated so far.
     processes: i64,
     /// The `acks` settings that producers used for each partition.
@@ -82,7 +82,7 @@ struct Recorder<'r> {
 }
 
 #[derive(Default)]
-struct Producer {
+struct RecordedProducer {
     /// The producer's Jepsen processes that have no operation in progress.
     idle: Vec<i64>,
     sends: BTreeMap<SendId, OpenSend>,
@@ -105,7 +105,7 @@ struct OpenTransaction {
     sends: Vec<(SendId, Action)>,
 }
 
-struct Consumer {
+struct RecordedConsumer {
     process: i64,
     /// The completion time of the consumer's last operation, which is used as the start of its next poll.
     since: Moment,
@@ -117,7 +117,7 @@ struct Consumer {
 
 /// The relative order of history entries that come from the same event. The gaps leave room for [`Moment::next`].
 #[derive(Clone, Copy)]
-enum Phase {
+enum EntryOrder {
     /// A consumer releases a partition in order to reassign it at a different position.
     Released = 0,
     Assigned = 2,
@@ -128,7 +128,7 @@ enum Phase {
 
 const PHASES: u64 = 8;
 
-fn moment(event: &Event, phase: Phase) -> Moment {
+fn moment(event: &Event, phase: EntryOrder) -> Moment {
     Moment { order: u64::from(event.step.0) * PHASES + phase as u64, time: event.at.0 * 1_000 }
 }
 
@@ -138,20 +138,20 @@ impl Moment {
     }
 }
 
-impl Recorder<'_> {
+impl HistoryRecorder<'_> {
     fn observe(&mut self, event: &Event) {
         match &event.fact {
             Fact::Client(fact) => self.observe_client(event, fact),
             Fact::World(fact) if fact.is_end_of_process() && matches!(event.process, ProcessId::Client(_)) => {
-                self.end(event.process, moment(event, Phase::Completed));
+                self.end(event.process, moment(event, EntryOrder::Completed));
             }
             Fact::Fault(FaultFact::FaultStruck { fault, .. }) => {
                 let text = self.names.fault_in_short(*fault);
-                self.history.faults.push((moment(event, Phase::Invoked), text));
+                self.history.faults.push((moment(event, EntryOrder::Invoked), text));
             }
             Fact::Fault(FaultFact::FaultHealed { fault, .. }) => {
                 let text = format!("end of {}", self.names.fault_in_short(*fault));
-                self.history.faults.push((moment(event, Phase::Invoked), text));
+                self.history.faults.push((moment(event, EntryOrder::Invoked), text));
             }
             _ => {}
         }
@@ -159,7 +159,7 @@ impl Recorder<'_> {
 
     fn observe_client(&mut self, event: &Event, fact: &ClientFact) {
         let client = event.process;
-        let (invoked, completed) = (moment(event, Phase::Invoked), moment(event, Phase::Completed));
+        let (invoked, completed) = (moment(event, EntryOrder::Invoked), moment(event, EntryOrder::Completed));
         match fact {
             ClientFact::SendInvoked { send, .. } => self.send(client, *send, invoked),
             ClientFact::SendAcknowledged { partition, send, acks, offset, .. } => {
@@ -264,7 +264,7 @@ impl Recorder<'_> {
     /// Records a completed poll. The trace does not show when a poll starts, so the start time is assumed to be the end of the
     /// consumer's previous operation.
     fn poll(&mut self, event: &Event, poll: &PollFacts) {
-        let (client, completed) = (event.process, moment(event, Phase::Completed));
+        let (client, completed) = (event.process, moment(event, EntryOrder::Completed));
         let key = self.key(poll.partition);
         let reads_committed = self.promises.read_committed.contains(&client);
         let mut actions = Vec::with_capacity(poll.records.len());
@@ -280,7 +280,7 @@ impl Recorder<'_> {
             return;
         }
         let name = Some(self.client(client));
-        let consumer = self.consumer(client, moment(event, Phase::Invoked));
+        let consumer = self.consumer(client, moment(event, EntryOrder::Invoked));
         let keys = std::mem::take(&mut consumer.rebalanced).into_iter().collect();
         let invoked = std::mem::replace(&mut consumer.since, completed).next();
         let operation = Operation {
@@ -297,7 +297,7 @@ impl Recorder<'_> {
     /// position.
     fn set_position(&mut self, event: &Event, partition: TopicPartition, why: PositionReason) {
         let key = self.key(partition);
-        let consumer = self.consumer(event.process, moment(event, Phase::Released));
+        let consumer = self.consumer(event.process, moment(event, EntryOrder::Released));
         if consumer.is_member {
             return;
         }
@@ -308,18 +308,18 @@ impl Recorder<'_> {
         // The checker forgets a position only when its partition is unassigned, so a seek first removes the partition.
         if is_known && is_own {
             let others = all.iter().copied().filter(|other| *other != key).collect();
-            self.assign(event.process, Function::Assign, others, moment(event, Phase::Released));
+            self.assign(event.process, Function::Assign, others, moment(event, EntryOrder::Released));
         }
         if !is_known || is_own {
-            self.assign(event.process, Function::Assign, all, moment(event, Phase::Assigned));
+            self.assign(event.process, Function::Assign, all, moment(event, EntryOrder::Assigned));
         }
     }
 
     fn subscribe(&mut self, event: &Event, topics: &[String]) {
         let partitions = self.hidden.partitions_of(topics, &self.names);
         let keys = partitions.into_iter().map(|partition| self.key(partition)).collect();
-        self.consumer(event.process, moment(event, Phase::Released)).is_member = true;
-        self.assign(event.process, Function::Subscribe, keys, moment(event, Phase::Assigned));
+        self.consumer(event.process, moment(event, EntryOrder::Released)).is_member = true;
+        self.assign(event.process, Function::Subscribe, keys, moment(event, EntryOrder::Assigned));
     }
 
     fn assign(&mut self, client: ProcessId, function: Function, keys: Vec<Key>, invoked: Moment) {
@@ -356,10 +356,10 @@ impl Recorder<'_> {
         self.processes - 1
     }
 
-    fn consumer(&mut self, client: ProcessId, since: Moment) -> &mut Consumer {
+    fn consumer(&mut self, client: ProcessId, since: Moment) -> &mut RecordedConsumer {
         if !self.consumers.contains_key(&client) {
             let process = self.new_process();
-            let new = Consumer { process, since, assigned: BTreeSet::new(), is_member: false, rebalanced: BTreeSet::new() };
+            let new = RecordedConsumer { process, since, assigned: BTreeSet::new(), is_member: false, rebalanced: BTreeSet::new() };
             self.consumers.insert(client, new);
         }
         self.consumers.get_mut(&client).expect("the consumer was inserted above")

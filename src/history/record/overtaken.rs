@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::Recorder;
+use super::HistoryRecorder;
 use crate::history::{Function, Key, Operation, OperationOutcome};
 
-impl Recorder<'_> {
+impl HistoryRecorder<'_> {
     /// Merges two concurrent sends into one operation if they were stored in reverse order. As separate operations, the sends would
     /// belong to different processes, and the checker would not compare their order.
     pub(super) fn join_overtaken(&mut self) {

@@ -8,7 +8,7 @@ use std::ops::ControlFlow;
 use toml::Value;
 
 use super::draft::Draft;
-use super::search::{BUDGET, Measured, Search, Seen};
+use super::search::{BUDGET, Measured, RandomEvents, Search};
 use super::{ShrinkError, Shrunk, Size};
 use crate::scenario::Scenario;
 use crate::trial::explore::Plan;
@@ -82,7 +82,7 @@ pub fn shrink_by(scenario: &Scenario, seed: u64, events_max: u64, test: &Test<'_
     let scenario = search.best.read().expect("the smallest failing scenario has already been parsed and run");
     // A custom test does not report the faults of its runs, so count the random faults in a separate run.
     if scenario.chaos.is_some() {
-        search.measured.random_faults = Seen::of(&scenario).faults.len();
+        search.measured.random_faults = RandomEvents::of(&scenario).faults.len();
     }
     let size = search.size();
     let mut draft = search.best;

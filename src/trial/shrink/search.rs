@@ -282,7 +282,7 @@ impl<'a> Search<'a> {
     /// Replaces the run's random faults with equivalent scripted faults.
     fn script_faults(&mut self) {
         let Some(scenario) = self.best.read().filter(|scenario| scenario.chaos.is_some() && !self.is_stopped) else { return };
-        let seen = Seen::of(&scenario);
+        let seen = RandomEvents::of(&scenario);
         let mut draft = self.best.clone();
         draft.0.remove("chaos");
         let names: BTreeMap<ProcessId, String> = scenario.processes().into_iter().collect();
@@ -321,7 +321,7 @@ impl<'a> Search<'a> {
             return self.simplify();
         }
         let Some(scenario) = self.best.read() else { return };
-        add_choices(&mut without, &scenario, Seen::of(&scenario).choices.iter());
+        add_choices(&mut without, &scenario, RandomEvents::of(&scenario).choices.iter());
         if !self.keep_first(&[without]) {
             return;
         }
@@ -344,12 +344,12 @@ fn add_choices<'a>(draft: &mut Draft, scenario: &Scenario, pins: impl Iterator<I
 }
 
 /// The random faults and choices that occurred in a run.
-pub(super) struct Seen {
+pub(super) struct RandomEvents {
     pub(super) faults: Vec<crate::scenario::FaultSpec>,
     choices: Vec<Pin>,
 }
 
-impl Seen {
+impl RandomEvents {
     pub(super) fn of(scenario: &Scenario) -> Self {
         let mut world = World::new(scenario, scenario.seed, &[], true);
         world.note_choices();

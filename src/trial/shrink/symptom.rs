@@ -68,16 +68,19 @@ impl Ran {
     }
 
     /// Returns the longest wait of each kind for each client.
-    fn waits(&self) -> Vec<(Waiter, Span)> {
+    fn waits(&self) -> Vec<(WaitingClient, Span)> {
         let producers = self.account.producers.iter().flat_map(|producer| {
             let writes = std::cmp::max_by_key(producer.partition_without_writes, producer.without_writes, |span| span.length);
-            [(Waiter::Sends(producer.client.clone()), producer.without_sends), (Waiter::Writes(producer.client.clone()), writes)]
+            [
+                (WaitingClient::Sends(producer.client.clone()), producer.without_sends),
+                (WaitingClient::Writes(producer.client.clone()), writes),
+            ]
         });
-        let readers = self.account.readers.iter().map(|reader| (Waiter::Reads(reader.name.clone()), reader.without_reads));
+        let readers = self.account.readers.iter().map(|reader| (WaitingClient::Reads(reader.name.clone()), reader.without_reads));
         producers.chain(readers).collect()
     }
 
-    fn wait_of(&self, waiter: &Waiter) -> Span {
+    fn wait_of(&self, waiter: &WaitingClient) -> Span {
         self.waits().into_iter().find(|(other, _)| other == waiter).map(|(_, span)| span).unwrap_or_default()
     }
 
@@ -116,19 +119,19 @@ enum Harm {
     Skipped,
     StoredAgain,
     ReadAgain,
-    Waited(Wait),
+    Waited(ObservedWait),
 }
 
 /// A producer or consumer group, and the kind of progress that it waits for.
 #[derive(Clone, PartialEq, Eq)]
-enum Waiter {
+enum WaitingClient {
     Sends(String),
     Writes(String),
     Reads(String),
 }
 
-struct Wait {
-    waiter: Waiter,
+struct ObservedWait {
+    waiter: WaitingClient,
     /// The minimum length of the wait.
     length: Duration,
     /// Whether the client makes progress again. A client that recovers must not be replaced with one that is stuck forever.
@@ -157,7 +160,7 @@ impl Symptom {
                 None => (None, first([Harm::LostUnacknowledged, Harm::Skipped])),
             },
             Goal::Twice => (None, first([Harm::StoredAgain, Harm::ReadAgain])),
-            Goal::Waited(length) => (None, Wait::find(scenario, seed, &ran, (*length).max(WAIT_MIN)).map(Harm::Waited)),
+            Goal::Waited(length) => (None, ObservedWait::find(scenario, seed, &ran, (*length).max(WAIT_MIN)).map(Harm::Waited)),
         };
         (violation.is_some() || harm.is_some()).then_some((Self { violation, harm }, ran.summary.events))
     }
@@ -180,7 +183,7 @@ impl Symptom {
         (is_shown.then_some(ran.summary), cost)
     }
 
-    fn wait(&self) -> Option<&Wait> {
+    fn wait(&self) -> Option<&ObservedWait> {
         if let Some(Harm::Waited(wait)) = &self.harm { Some(wait) } else { None }
     }
 
@@ -197,7 +200,10 @@ impl Symptom {
             Harm::Skipped => "A consumer skips an acknowledged record.",
             Harm::StoredAgain => "A record is stored more than once.",
             Harm::ReadAgain => "A record is consumed more than once.",
-            Harm::Waited(Wait { waiter: Waiter::Sends(name) | Waiter::Writes(name) | Waiter::Reads(name), .. }) => {
+            Harm::Waited(ObservedWait {
+                waiter: WaitingClient::Sends(name) | WaitingClient::Writes(name) | WaitingClient::Reads(name),
+                ..
+            }) => {
                 let mut account = ran.account.clone();
                 account.producers.retain(|producer| producer.client == *name);
                 account.readers.retain(|reader| reader.name == *name);
@@ -231,7 +237,7 @@ impl Harm {
     }
 }
 
-impl Wait {
+impl ObservedWait {
     /// Selects the longest wait that the faults cause. If the faults cause none, selects the longest wait that occurs without them.
     fn find(scenario: &Scenario, seed: u64, ran: &Ran, length: Duration) -> Option<Self> {
         let mut waits = ran.waits();
