@@ -142,7 +142,7 @@ impl Tasks {
             }
             // Most ticks fire no timer. Waiting for the runtime to park would double their cost.
             let has_work = run_listeners() || program.as_ref().is_some_and(Program::is_awake) || may_have_tasks(runtime);
-            if !has_work && !(running.is_alive() && closures.run(&before_closures)) {
+            if !(has_work || running.is_alive() && closures.run(&before_closures)) {
                 return;
             }
             loop {

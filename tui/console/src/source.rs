@@ -345,7 +345,7 @@ pub fn replay_session(path: &Path) -> Result<(SessionFile, Replay), Problem> {
     Ok((session, replay))
 }
 
-/// Returns a message that tells the user where the session was saved.
+/// Returns the message that reports where the session was saved.
 pub fn saved_session(file: &Path, recorded: Recorded) -> String {
     let file = output::shown(&file.display().to_string()).into_owned();
     let part = match recorded {
