@@ -142,7 +142,7 @@ fn find(
         }
         findings.add(anomaly, None, || {
             let mut path = graph.path(*to, *from, &components);
-            // Completion nodes are not operations, so they would mean nothing to the reader.
+            // Completion nodes are not operations, so the message omits them.
             path.retain(|node| (*node as usize) < values.history.operations.len());
             let clients: Vec<String> = path.iter().take(8).map(|node| values.client(*node as usize)).collect();
             let more = if path.len() > 8 { format!(" and {} more", path.len() - 8) } else { String::new() };

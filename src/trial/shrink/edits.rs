@@ -191,7 +191,7 @@ fn ends_at(draft: &Draft, end: Duration) -> Draft {
             for key in ["restart-after", "heal-after", "resume-after"] {
                 if time_of(table, key).is_some_and(|after| begins.plus(after) >= end) {
                     table.remove(key);
-                    // A fault that never ends must say so, except for a crash.
+                    // Except for a crash, a fault that never ends requires `heal = "never"`.
                     if key != "restart-after" {
                         table.insert("heal".to_owned(), Value::String("never".to_owned()));
                     }
