@@ -4,15 +4,20 @@
 //! * [`flow`] computes the diagram of producers, partitions and consumers that the terminal and the animations draw.
 //! * [`panes`] contains the pure functions that draw the model into a buffer.
 //! * [`narrate`](mod@narrate) prints a run as plain text and reads the answers to its questions from an input stream.
-//! * [`export`] converts a rendered buffer to plain text, ANSI text or SVG.
+//! * [`export`] converts a rendered buffer to plain text, ANSI text or SVG, and `clip` selects the frames of a recording.
+//! * `launch` builds a model from a command's options and opens it.
 //!
-//! Invariant: only `screen::terminal` accesses a terminal or a clock. The same recording, keys and size always produce the same
-//! frame.
+//! Invariant: only `launch` and `screen::terminal` access a terminal or a clock. The same recording, keys and size always
+//! produce the same frame.
 //!
 //! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable API.
 
+#[cfg(not(target_family = "wasm"))]
+pub mod clip;
 pub mod export;
 pub mod flow;
+#[cfg(not(target_family = "wasm"))]
+pub mod launch;
 pub mod narrate;
 pub mod panes;
 pub mod screen;

@@ -51,7 +51,7 @@ impl Book {
                 write_site(folder, self.page.as_deref())?;
                 output::print(&format!("Wrote the book to {}", folder.join(first).display()))
             }
-            (None, _) if self.open => super::open::book(&format!("{first}{anchor}")),
+            (None, _) if self.open => tribunal_site::server::book(&format!("{first}{anchor}")),
             (None, Some((_, page))) => show(&plain::plain(page)),
             (None, None) => show(&contents()),
         }

@@ -1,31 +1,14 @@
 //! `tribunal explore` runs a scenario with many seeds on all cores and prints each distinct failure.
-//!
-//! `report` formats the results as text. `results` formats them as JSON, including the lines of the files that `tribunal merge`
-//! combines. `file` writes and resumes those files, and `combined` adds up their lines.
 
-use std::collections::BTreeMap;
-use std::io::{IsTerminal as _, Write as _};
-use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::path::PathBuf;
 
 use clap::Args;
-use serde_json::json;
-use tribunal::Verdict;
-use tribunal::choice::Luck;
-use tribunal::event::counted;
-use tribunal::scenario::Scenario;
-use tribunal::trial::batch::Failure;
 use tribunal::trial::explore::{Plan, Shard};
-use tribunal_console::files::{CommandPaths, OutputKind, quoted, replace};
-use tribunal_console::output;
+use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::problem::{ExitVerdict, Problem};
-use tribunal_console::search::file::ResultsFile;
-use tribunal_console::search::report::{Repeat, SearchReport, print_verdict};
-use tribunal_console::search::results::{Head, of_batch, of_failure};
+use tribunal_console::search::report::Repeat;
+use tribunal_console::search::run::SeedSearch;
 use tribunal_console::source::{Changes, find, seeds};
-use tribunal_console::stopwatch::Stopwatch;
 
 /// The number of seeds in an open-ended search. No search ever reaches this limit.
 const SEEDS_MAX: u64 = 1 << 40;
@@ -78,190 +61,18 @@ impl Explore {
         let seeds = self.seeds.clone().unwrap_or(0..if self.time.is_some() { SEEDS_MAX } else { 100 });
         let plan = Plan { seeds, jobs, shard: self.shard.unwrap_or(Shard::WHOLE) };
         let repeat = Repeat { scenario: self.scenario.clone(), arguments: self.changes.as_arguments(&self.changes.settings) };
-        let mut file =
-            self.results.as_deref().map(|path| ResultsFile::open(path, &self.head(&scenario, &plan, &repeat))).transpose()?;
-        let former = file.as_mut().map(ResultsFile::take_former).unwrap_or_default();
-        let bar = Bar::new(!self.json, plan.count());
-        let started = Stopwatch::start();
-        // After the first Ctrl-C, the runs in progress finish and the results so far are printed. A second Ctrl-C exits
-        // immediately.
-        let is_interrupted = Arc::new(AtomicBool::new(false));
-        note_interrupts(&is_interrupted)?;
-        let mut stream = Stream::new(self.json);
-        let mut written = stream.begin(&scenario);
-        for failure in &former.failures {
-            written = written.and_then(|()| stream.add(&of_failure(failure, &repeat)));
-        }
-        let mut saved = Ok(());
-        let mut batch = tribunal::Trial::of(&scenario).run_plan(&plan, &former.done, &mut |batch, last| {
-            bar.show(former.seeds + batch.seeds, former.failed + batch.failed);
-            for failure in &last.failures {
-                written = std::mem::replace(&mut written, Ok(())).and_then(|()| stream.add(&of_failure(failure, &repeat)));
-            }
-            saved = std::mem::replace(&mut saved, Ok(())).and_then(|()| file.as_mut().map_or(Ok(()), |file| file.add(last)));
-            let is_late = self.time.is_some_and(|limit| u128::from(started.elapsed().0) >= limit.as_micros());
-            let is_over = is_late
-                || (self.until_failure && batch.failed > 0)
-                || is_interrupted.load(Ordering::SeqCst)
-                || output::is_closed()
-                || written.is_err()
-                || saved.is_err();
-            if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-        });
-        written?;
-        let is_cut_short = output::is_closed() && former.seeds + batch.seeds < plan.count();
-        saved = saved.and_then(|()| file.as_mut().map_or(Ok(()), ResultsFile::finish));
-        let wall = started.elapsed();
-        bar.clear();
-        let rates = batch.rates(wall);
-        batch.add(&former);
-        batch.sort();
-        let mut verdict = Verdict::of_batch(&batch);
-        if scenario.luck == Luck::None && scenario.vary.is_empty() && batch.seeds > 1 {
-            verdict
-                .doubts
-                .push("every seed produced the same run, because randomness is none (use --randomness seeded)".to_owned());
-        }
-        if self.json {
-            let speed = [("events_per_second", json!(rates.0)), ("turns_per_second", json!(rates.1))];
-            stream.end(&of_batch(&batch, &verdict, &repeat, speed))?;
-        } else {
-            let report =
-                SearchReport { name: &scenario.name, repeat: &repeat, batch: &batch, rates: Some(rates), has_marks: self.marks };
-            report.print()?;
-            if is_interrupted.load(Ordering::SeqCst) {
-                output::line(&format!("\ninterrupted after {} of {}", batch.seeds, counted(plan.count(), "seed")))?;
-            }
-            print_verdict(&verdict)?;
-        }
-        // Report a failure to save the results only after printing them, so that a full disk does not suppress the output.
-        saved?;
-        if is_cut_short {
-            return output::cut_short(!batch.failures.is_empty());
-        }
-        if let Some(folder) = &self.shrink {
-            let mut numbers: BTreeMap<&str, u32> = BTreeMap::new();
-            for kind in batch.kinds() {
-                let number = numbers.entry(kind.shortest.check).or_insert(0);
-                let file = next_file(&paths, folder, kind.shortest.check, number);
-                let line = write_small(&scenario, kind.shortest, &file, jobs)?;
-                line.filter(|_| !self.json).map_or(Ok(()), |line| output::line(&line))?;
-            }
-        }
-        Ok((&verdict).into())
-    }
-
-    fn head(&self, scenario: &Scenario, plan: &Plan, repeat: &Repeat) -> Head {
-        // A search with a time limit has no planned range, so `merge` can report only whole shards as missing.
-        let has_end = self.time.is_none();
-        Head {
-            explore: scenario.name.clone(),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            scenario: repeat.scenario.clone(),
-            arguments: repeat.arguments.clone(),
-            text: scenario.text.clone(),
-            seeds: has_end.then_some([plan.seeds.start, plan.seeds.end]),
-            shard: [plan.shard.index, plan.shard.of],
-        }
-    }
-}
-
-/// Returns the path for the next shrunk scenario of a check, such as `converges.toml` or `converges-2.toml`. `number` counts the
-/// names that have been tried. The names of the command's own files are skipped.
-fn next_file(paths: &CommandPaths, folder: &Path, check: &str, number: &mut u32) -> PathBuf {
-    loop {
-        *number += 1;
-        let file = folder.join(if *number > 1 { format!("{check}-{number}.toml") } else { format!("{check}.toml") });
-        if paths.check_unused("--shrink", &file).is_ok() {
-            return file;
-        }
-    }
-}
-
-/// Shrinks a failing run, writes the result to `file` and returns a message with the command that displays the result. Returns
-/// `None` if the failure is an unexpected counter value, which a smaller run cannot reproduce.
-fn write_small(scenario: &Scenario, failure: &Failure, file: &Path, jobs: usize) -> Result<Option<String>, Problem> {
-    let Ok(small) = failure.shrink_with_jobs(scenario, jobs) else { return Ok(None) };
-    let folder = file.parent().unwrap_or(Path::new("."));
-    let written = std::fs::create_dir_all(folder).and_then(|()| replace(file, &small.scenario.text));
-    written.map_err(|error| Problem::new(format!("cannot write {}: {error}", file.display())))?;
-    let size = counted(small.size.events, "event");
-    let watch = format!("tribunal watch {}", quoted(&file.display().to_string()));
-    Ok(Some(format!("\n  Shrank the violation of {} to {size} (from {}):\n  {watch}", failure.check, small.before)))
-}
-
-#[cfg(unix)]
-pub(super) fn note_interrupts(flag: &Arc<AtomicBool>) -> Result<(), Problem> {
-    use signal_hook::consts::SIGINT;
-    // Register the conditional handler first, so that it sees the flag unset on the first signal.
-    signal_hook::flag::register_conditional_default(SIGINT, Arc::clone(flag))?;
-    signal_hook::flag::register(SIGINT, Arc::clone(flag))?;
-    Ok(())
-}
-
-#[cfg(not(unix))]
-pub(super) fn note_interrupts(_: &Arc<AtomicBool>) -> Result<(), Problem> {
-    Ok(())
-}
-
-/// Prints one JSON object incrementally, writing each failure as soon as it is found. A long search can therefore be monitored, and
-/// no failure is lost if the search is stopped.
-struct Stream {
-    is_enabled: bool,
-    has_failures: bool,
-}
-
-impl Stream {
-    fn new(is_enabled: bool) -> Self {
-        Self { is_enabled, has_failures: false }
-    }
-
-    fn begin(&self, scenario: &Scenario) -> Result<(), Problem> {
-        let head = json!({ "scenario": scenario.name, "version": env!("CARGO_PKG_VERSION") }).to_string();
-        self.write(&format!("{},\"failures\":[", head.trim_end_matches('}')))
-    }
-
-    fn add(&mut self, failure: &serde_json::Value) -> Result<(), Problem> {
-        let comma = if std::mem::replace(&mut self.has_failures, true) { "," } else { "" };
-        self.write(&format!("{comma}{failure}"))
-    }
-
-    fn end(&self, rest: &serde_json::Value) -> Result<(), Problem> {
-        self.write(&format!("],{}", rest.to_string().trim_start_matches('{')))
-    }
-
-    fn write(&self, text: &str) -> Result<(), Problem> {
-        if self.is_enabled { output::line(text) } else { Ok(()) }
-    }
-}
-
-/// A progress bar on standard error. The bar is shown only if standard error is a terminal.
-struct Bar {
-    shown: bool,
-    total: u64,
-}
-
-impl Bar {
-    fn new(is_enabled: bool, total: u64) -> Self {
-        Self { shown: is_enabled && std::io::stderr().is_terminal(), total }
-    }
-
-    fn show(&self, done: u64, failed: u64) {
-        if !self.shown {
-            return;
-        }
-        let width = 40;
-        let filled = usize::try_from(done * width / self.total.max(1)).unwrap_or(0);
-        let bar: String = (0..usize::try_from(width).unwrap_or(0)).map(|column| if column < filled { '█' } else { '·' }).collect();
-        let mut out = std::io::stderr().lock();
-        let _ = write!(out, "\r{bar} {done}/{} seeds, {failed} failed ", self.total);
-        let _ = out.flush();
-    }
-
-    fn clear(&self) {
-        if self.shown {
-            let _ = write!(std::io::stderr().lock(), "\r\x1b[K");
-        }
+        let search = SeedSearch {
+            scenario,
+            plan,
+            repeat,
+            time: self.time,
+            until_failure: self.until_failure,
+            results: self.results.as_deref(),
+            shrink: self.shrink.as_deref(),
+            marks: self.marks,
+            json: self.json,
+        };
+        search.execute(&paths)
     }
 }
 

@@ -3,24 +3,21 @@
 
 use std::io::Write as _;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use clap::{Args, ValueEnum};
-use ratatui_core::layout::{Position, Rect, Size};
-use tribunal::ids::{Offset, Step};
-use tribunal::time::{Duration, Instant};
+use ratatui_core::layout::Size;
+use tribunal::time::Instant;
 use tribunal_console::files::{self, CommandPaths, OutputKind};
 use tribunal_console::perfetto::perfetto;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, ScenarioOptions};
-use tribunal_screen::export::{Format, Shot, cast, moving, time_of};
-use tribunal_screen::screen::{self, Look, Model, ViewKind};
-use tribunal_site::scene::{FlowRun, Focus, NoScene, Scene, SceneForm, Wanted};
+use tribunal_screen::clip::{beats, picture};
+use tribunal_screen::export::{Format, cast};
+use tribunal_screen::launch;
+use tribunal_screen::screen::{self, ViewKind};
+use tribunal_site::export::animation;
 
 use super::watch::{self, ColourChoice, ViewChoice};
-
-/// The maximum number of frames in a recording. A longer recording would play for hours.
-const BEATS_MAX: usize = 2_000;
 
 /// Export part of a run as an asciinema recording, an animation or a Perfetto trace, or export a single frame as an image or text.
 #[derive(Args, Debug)]
@@ -50,7 +47,7 @@ pub(crate) struct Export {
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u16).range(1..=3600))]
     seconds: Option<u16>,
     /// The size in columns and rows.
-    #[arg(long, value_name = "WxH", value_parser = watch::size, default_value = "80x24")]
+    #[arg(long, value_name = "WxH", value_parser = launch::size, default_value = "80x24")]
     size: Size,
     /// The view to show.
     #[arg(long, value_enum, default_value_t = ViewChoice::default())]
@@ -100,7 +97,7 @@ impl Export {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         CommandPaths::silently_reading([&self.options.scenario]).writing("--output", &self.output, OutputKind::Text)?;
         if self.scene {
-            return self.scene();
+            return self.write(&animation(&self.options, self.partition.as_deref(), self.record.as_deref())?);
         }
         if self.format == ExportForm::Perfetto {
             return self.perfetto();
@@ -126,11 +123,11 @@ impl Export {
         let (from, to) = (step(&self.from)?, step(&self.to)?);
         let only = self.only.iter().map(|text| source::step_of(&recorded.trace, text)).collect::<Result<Vec<_>, _>>()?;
         let mut model = match self.view.into() {
-            ViewKind::Futures => watch::compared(recorded, &self.options)?,
-            _ => Model::new(Arc::new(watch::recording(recorded).shown_by(self.options.watch_command()))),
+            ViewKind::Futures => launch::compared(recorded, &self.options)?,
+            _ => launch::model(recorded, &self.options),
         };
         model.shows = self.view.into();
-        watch::choose_partition(&mut model, self.partition.as_deref())?;
+        launch::choose_partition(&mut model, self.partition.as_deref())?;
         match from {
             Some(step) => model.move_to(step),
             // The model is already positioned at the first difference between the two runs.
@@ -143,7 +140,11 @@ impl Export {
             None => {
                 let steps =
                     if only.is_empty() { beats(&model, model.cursor(), to.unwrap_or(model.recording.last()))? } else { only };
-                if moves { self.picture(&mut model, &steps, look) } else { cast(&mut model, &steps, self.size, look)? }
+                if moves {
+                    picture(&mut model, &steps, self.size, look, self.seconds)
+                } else {
+                    cast(&mut model, &steps, self.size, look)?
+                }
             }
         };
         self.write(&text)
@@ -157,43 +158,6 @@ impl Export {
             None => std::io::stdout().lock().write_all(text.as_bytes())?,
         }
         Ok(ExitVerdict::Met)
-    }
-}
-
-impl Export {
-    fn scene(&self) -> Result<ExitVerdict, Problem> {
-        let recorded = source::record(&self.options)?;
-        let mut model = Model::new(Arc::new(watch::recording(recorded).shown_by(self.options.watch_command())));
-        watch::choose_partition(&mut model, self.partition.as_deref())?;
-        let recording = Arc::clone(&model.recording);
-        let named = match &self.record {
-            None => None,
-            Some(text) => {
-                let place = text.rsplit_once('@').and_then(|(name, offset)| Some((name, offset.parse().ok()?)));
-                let (name, offset) = place.ok_or_else(|| {
-                    Problem::new(format!("invalid record `{text}`: expected a partition and an offset, such as orders-0@1"))
-                })?;
-                watch::choose_partition(&mut model, Some(name))?;
-                Some(Offset(offset))
-            }
-        };
-        let chosen = model.shown().and_then(|shown| shown.id).filter(|_| self.partition.is_some() || named.is_some());
-        if let Some(scenario) =
-            recording.scenario.as_deref().filter(|scenario| named.is_none() && !scenario.lesson().follows_record)
-        {
-            let is_as_written = source::without_additions(&self.options).is_none() && scenario.settings.is_empty();
-            let run = FlowRun { trace: &recording.trace, scenario, is_as_written, selected: chosen };
-            return self.write(&Scene::of_flows(&[run], SceneForm::File).pop().map(|scene| scene.svg).unwrap_or_default());
-        }
-        let wanted = match (chosen, named) {
-            (Some(partition), Some(offset)) => Wanted::Record(partition, offset),
-            (Some(partition), None) => Wanted::Partition(partition),
-            (None, _) if self.partition.is_some() || named.is_some() => return Err(Problem::new(NoScene::NoRecord.to_string())),
-            (None, _) => Wanted::Any,
-        };
-        let scene = Focus::of(&recording.trace, wanted).and_then(|focus| Scene::of(&recording.trace, &focus, SceneForm::File));
-        let scene = scene.map_err(|why| Problem::new(why.to_string()))?;
-        self.write(&scene.svg)
     }
 
     /// Writes the run, or the part of it between `--from` and `--to`, as a Perfetto trace.
@@ -215,50 +179,4 @@ impl Export {
         }
         self.write(&perfetto(&trace.events, &trace.names(), from, to))
     }
-
-    /// Renders the steps as an SVG animation. Viewers that do not support animation show the last step, which contains the result.
-    fn picture(&self, model: &mut Model, steps: &[Step], look: Look) -> String {
-        let mut shots: Vec<Shot> = Vec::new();
-        for step in steps {
-            model.move_to(*step);
-            let mut buffer = screen::frame(model, Rect::from((Position::ORIGIN, self.size)));
-            look.apply(&mut buffer);
-            shots.push(Shot { buffer, time: time_of(model) });
-        }
-        if let Some(seconds) = self.seconds {
-            let wanted = Duration::from_secs(u64::from(seconds)).0;
-            let total = shots.iter().map(|shot| shot.time.0).sum::<u64>().max(1);
-            shots.iter_mut().for_each(|shot| shot.time = Duration(shot.time.0 * wanted / total));
-        }
-        moving(&shots, shots.len().saturating_sub(1))
-    }
-}
-
-/// Returns the key events from `from` to `to`, inclusive.
-fn beats(model: &Model, from: Step, to: Step) -> Result<Vec<Step>, Problem> {
-    if from > to {
-        return Err(Problem::new(format!("the recording would end at step {}, before it begins at step {}", to.0, from.0)));
-    }
-    let of_flow = model.steps_through_flow().then(|| model.flow().steps().iter().map(|it| it.step).collect::<Vec<_>>());
-    // If the range has no step of the Flow view, the view is recorded at the key events.
-    let of_flow = of_flow.filter(|steps| steps.iter().any(|step| (from..=to).contains(step)));
-    let all = of_flow.as_ref().unwrap_or(&model.recording.beats);
-    let (first, end) = (all.partition_point(|beat| *beat < from), all.partition_point(|beat| *beat <= to));
-    let beats = all.get(first..end).unwrap_or_default();
-    if beats.is_empty() {
-        let near = [first.checked_sub(1), Some(end)].into_iter().flatten().filter_map(|index| all.get(index));
-        let near: Vec<String> = near.map(|beat| beat.0.to_string()).collect();
-        let help = format!("the nearest key events are at these steps: {}", near.join(", "));
-        return Err(Problem::with_help(
-            format!("there are no key events to record between step {} and step {}", from.0, to.0),
-            help,
-        ));
-    }
-    if beats.len() > BEATS_MAX {
-        let last = beats.get(BEATS_MAX - 1).map_or(to, |beat| *beat);
-        let help = format!("select part of the run, for example with --from {} --to {}", from.0, last.0);
-        let message = format!("the recording would have {} frames, but the maximum is {BEATS_MAX}", beats.len());
-        return Err(Problem::with_help(message, help));
-    }
-    Ok(beats.to_vec())
 }

@@ -62,7 +62,7 @@ impl Shell {
             has_failed |= reply.is_error;
             match reply.next {
                 AfterLine::Continue => {}
-                AfterLine::Watch(scenario) => super::watch::Watch::show_end(source::record_scenario(*scenario, self.seed))?,
+                AfterLine::Watch(scenario) => tribunal_screen::launch::show_end(source::record_scenario(*scenario, self.seed))?,
                 AfterLine::Quit => break,
             }
         }

@@ -19,9 +19,8 @@ use tribunal_console::doom::main_violation;
 use tribunal_console::files::{CommandPaths, OutputKind, quoted, replace};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::search::run::note_interrupts;
 use tribunal_console::source::{Changes, find, seed};
-
-use super::explore::note_interrupts;
 
 /// Shrink a failing run by removing the faults, clients and settings that do not affect the failure, and print the result as a
 /// scenario.

@@ -7,7 +7,7 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::stories::{DOOR, groups, summary};
 use tribunal_screen::screen::chooser::choose as choose_story;
 
-use super::watch::{self, Watch};
+use super::watch::Watch;
 
 const FIRST_STEPS: &str = "\
 Commands to try first:
@@ -44,7 +44,7 @@ fn choose() -> Result<ExitVerdict, Problem> {
     let choices: Vec<_> = groups.iter().flat_map(|group| &group.choices).collect();
     let mut at = choices.iter().position(|choice| choice.name == "06-lost-ack").unwrap_or(0);
     let title = format!("Tribunal: a deterministic simulator of Apache Kafka\n\n{DOOR}");
-    while let Some(chosen) = choose_story(&title, &groups, at, watch::terminal_look())? {
+    while let Some(chosen) = choose_story(&title, &groups, at, tribunal_screen::launch::terminal_look())? {
         at = chosen;
         if let Some(choice) = choices.get(chosen) {
             Watch::of(&choice.name).execute()?;

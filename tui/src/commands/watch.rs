@@ -1,23 +1,19 @@
 //! `tribunal watch` shows a run in the terminal UI or prints a single frame of it.
 
-use std::io::{IsTerminal as _, Write as _};
-use std::sync::{Arc, LazyLock};
+use std::io::Write as _;
+use std::sync::LazyLock;
 
 use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
 use ratatui_core::layout::Size;
 use tribunal_console::problem::{ExitVerdict, Problem};
-use tribunal_console::source::{self, Changes, Fortune, RecordedRun, ScenarioOptions};
+use tribunal_console::source::{self, Changes, Fortune, ScenarioOptions};
 use tribunal_course::learn::RunSpec;
 use tribunal_screen::export::Format;
+use tribunal_screen::launch::{self, choose_partition, compared, recording, size, terminal_look};
 use tribunal_screen::narrate::narrate;
-use tribunal_screen::screen::layout::SIZE_MIN;
-use tribunal_screen::screen::result::Judgement;
-use tribunal_screen::screen::theme::{Colours, TerminalEnvironment};
-use tribunal_screen::screen::{self, Look, Model, Recording, ViewKind};
-
-/// The maximum number of columns or rows in a printed frame.
-const SIDE_MAX: u16 = 1_000;
+use tribunal_screen::screen::theme::Colours;
+use tribunal_screen::screen::{self, Look, ViewKind};
 
 /// Step forward and backward through a run, or print a single frame of it.
 #[derive(Args, Debug)]
@@ -141,23 +137,6 @@ impl Watch {
         Self { options, frame, ..Self::of("") }
     }
 
-    /// Shows a session at its last step. If there is no terminal, the last step is printed as a single frame.
-    pub(crate) fn show_end(recorded: RecordedRun) -> Result<(), Problem> {
-        let last = recorded.trace.last();
-        let name = format!("{}.toml", recorded.scenario.name);
-        let mut model = Model::new(Arc::new(recording(recorded).shown_by(format!("tribunal watch {name}"))));
-        last.into_iter().for_each(|step| model.move_to(step));
-        model.shows = ViewKind::default();
-        let watch = Self::of("");
-        if std::io::stdout().is_terminal() && std::io::stdin().is_terminal() {
-            // The command that the frame displays works only after the session has been saved to this file.
-            model.notice = Some(format!("enter `save {name}` in the shell to save this run"));
-            return watch.open(model);
-        }
-        let frame = screen::snapshot(&model, Size::new(80, 24), FrameForm::Text.into(), watch.printed_look());
-        Ok(std::io::stdout().lock().write_all(frame.as_bytes())?)
-    }
-
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let recorded = source::record(&self.options)?;
         let at = self.frame.at.as_deref().map(|text| source::step_of(&recorded.trace, text)).transpose()?;
@@ -190,17 +169,9 @@ impl Watch {
                 let frame = screen::snapshot(&model, size, self.format.into(), self.printed_look());
                 std::io::stdout().lock().write_all(frame.as_bytes())?;
             }
-            None => self.open(model)?,
+            None => launch::open(model, self.terminal_look(), !self.no_mouse)?,
         }
         Ok(ExitVerdict::Met)
-    }
-
-    fn open(&self, model: Model) -> Result<(), Problem> {
-        if !std::io::stdout().is_terminal() || variable("TERM").as_deref() == Some("dumb") {
-            let help = "print a single frame instead: tribunal watch … --snapshot 80x24";
-            return Err(Problem::with_help("an interactive terminal is required to show the run", help));
-        }
-        Ok(screen::run(model, self.terminal_look(), !self.no_mouse)?)
     }
 
     fn printed_look(&self) -> Look {
@@ -218,36 +189,14 @@ impl Watch {
 /// capabilities.
 pub(crate) fn printed_look(color: ColourChoice, ascii: bool) -> Look {
     let colours = match color {
-        ColourChoice::Auto if variable("NO_COLOR").is_some_and(|value| !value.is_empty()) => Colours::Mono,
-        ColourChoice::Auto | ColourChoice::Always => Colours::True,
+        ColourChoice::Auto => launch::printed_colours(),
+        ColourChoice::Always => Colours::True,
         ColourChoice::Contrast => Colours::Contrast,
         ColourChoice::Never => Colours::Mono,
         ColourChoice::Ansi256 => Colours::Ansi256,
         ColourChoice::Ansi16 => Colours::Ansi16,
     };
     Look { colours, ascii }
-}
-
-/// Selects the partition `name`, if a name is given. Returns an error if the partition does not exist.
-pub(crate) fn choose_partition(model: &mut Model, name: Option<&str>) -> Result<(), Problem> {
-    let Some(name) = name else { return Ok(()) };
-    let names = || model.recording.partitions.iter().map(|partition| partition.name.as_str());
-    let index = names().position(|known| known == name);
-    let help = || format!("available partitions: {}", names().collect::<Vec<_>>().join(", "));
-    model.chosen = Some(index.ok_or_else(|| Problem::with_help(format!("unknown partition `{name}`"), help()))?);
-    Ok(())
-}
-
-/// Detects the terminal's capabilities from the environment.
-pub(crate) fn terminal_look() -> Look {
-    let locale = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().filter_map(variable).find(|value| !value.is_empty());
-    let (no_color, colorterm, term) = (variable("NO_COLOR"), variable("COLORTERM"), variable("TERM"));
-    Look::of(TerminalEnvironment {
-        no_color: no_color.as_deref(),
-        colorterm: colorterm.as_deref(),
-        term: term.as_deref(),
-        locale: locale.as_deref(),
-    })
 }
 
 impl From<FrameForm> for Format {
@@ -257,41 +206,5 @@ impl From<FrameForm> for Format {
             FrameForm::Ansi => Self::Ansi,
             FrameForm::Svg => Self::Svg,
         }
-    }
-}
-
-/// Builds the model for a run. If the command line changes the scenario, the model also contains the unchanged run for comparison.
-pub(crate) fn compared(recorded: RecordedRun, options: &ScenarioOptions) -> Result<Model, Problem> {
-    let model = Model::new(Arc::new(recording(recorded).shown_by(options.watch_command())));
-    let Some(without) = source::without_additions(options) else { return Ok(model) };
-    let original = recording(source::record(&without)?).shown_by(without.watch_command());
-    Ok(model.compared_with(Arc::new(original)))
-}
-
-pub(crate) fn recording(recorded: RecordedRun) -> Recording {
-    Recording::of_run(recorded.trace, recorded.scenario, recorded.outcome.map(Judgement::of))
-}
-
-#[allow(clippy::disallowed_methods, reason = "the terminal affects a frame's appearance but not its content")]
-fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok()
-}
-
-/// Parses a size such as `80x24`.
-pub(crate) fn size(text: &str) -> Result<Size, String> {
-    let (least, most) = (format!("{}x{}", SIZE_MIN.0, SIZE_MIN.1), format!("{SIDE_MAX}x{SIDE_MAX}"));
-    let is_number = |side: &str| !side.is_empty() && side.bytes().all(|digit| digit.is_ascii_digit());
-    let Some((width, height)) = text.split_once('x').filter(|(width, height)| is_number(width) && is_number(height)) else {
-        return Err(format!("invalid size `{text}`: expected WIDTHxHEIGHT between {least} and {most}, such as 80x24"));
-    };
-    // If the width or height overflows, use `u16::MAX` so that the size is rejected as too large.
-    let side = |digits: &str| digits.parse().unwrap_or(u16::MAX);
-    let size = Size { width: side(width), height: side(height) };
-    if size.width < SIZE_MIN.0 || size.height < SIZE_MIN.1 {
-        Err(format!("{text} is too small: the size must be between {least} and {most}"))
-    } else if size.width > SIDE_MAX || size.height > SIDE_MAX {
-        Err(format!("{text} is too large: the size must be between {least} and {most}"))
-    } else {
-        Ok(size)
     }
 }

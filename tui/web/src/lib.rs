@@ -1,15 +1,19 @@
 //! The output for browsers.
 //!
-//! * [`page`] provides the terminal UI and the exercises in a browser.
-//! * [`scene`] animates a run as an SVG image.
+//! * [`page`] provides the terminal UI and the exercises in a browser, and `server` serves that page locally.
+//! * [`scene`] animates a run as an SVG image, and `export` selects the animation that a command line asks for.
 //! * [`site`] renders the book as web pages, and `plain` renders it as text.
 //!
 //! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable API.
 
+#[cfg(not(target_family = "wasm"))]
+pub mod export;
 pub mod page;
 #[cfg(not(target_family = "wasm"))]
 pub mod plain;
 pub mod scene;
+#[cfg(not(target_family = "wasm"))]
+pub mod server;
 pub mod site;
 
 /// The HTML of the web page.

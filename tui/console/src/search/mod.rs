@@ -1,7 +1,11 @@
-//! The reports and the results files of searches with many seeds.
+//! Searches with many seeds.
+//!
+//! `run` executes a search, and `report` formats the results as text. `results` formats them as JSON, including the lines of the
+//! files that `tribunal merge` combines. `file` writes and resumes those files, and `combined` adds up their lines.
 
 pub mod combined;
 pub mod file;
 pub mod missing;
 pub mod report;
 pub mod results;
+pub mod run;

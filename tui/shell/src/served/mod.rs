@@ -3,8 +3,10 @@
 pub mod console;
 pub mod control;
 pub mod lines;
+mod main_loop;
 mod routing;
 pub mod security;
+pub mod start;
 pub mod two;
 
 use std::io::Write as _;

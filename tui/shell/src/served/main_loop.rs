@@ -1,0 +1,118 @@
+//! The main loop of `tribunal serve`, which alternates between clients, control requests and shell commands.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use tribunal_console::output;
+use tribunal_console::problem::Problem;
+use tribunal_console::source::{self, RecordedRun};
+use tribunal_serve::Caller;
+
+use super::console::Console;
+use super::control::Control;
+use super::lines::{ConsoleLine, ConsoleLines};
+use super::{print_notes, print_refusals};
+use crate::prompt::AfterLine;
+
+/// Shows a run for the shell's `watch` command. The program supplies this function, because the terminal UI is a separate crate.
+pub type Viewer = fn(RecordedRun) -> Result<(), Problem>;
+
+/// Serves clients until the program is asked to exit. Returns an error if the cluster cannot continue or if standard output is
+/// closed.
+pub(super) fn run(
+    session: &mut dyn Console,
+    caller: &Caller,
+    stop: &AtomicBool,
+    control: Option<&Control>,
+    lines: &mut ConsoleLines,
+    viewer: Viewer,
+) -> Result<(), Problem> {
+    while !stop.load(Ordering::Relaxed) && session.ending().is_none() {
+        session.serve()?;
+        caller.hear();
+        print_notes(caller, "")?;
+        print_refusals(caller);
+        if control.is_some_and(|control| !control.obey(session)) {
+            return Ok(());
+        }
+        while let Some(line) = lines.next_line() {
+            if !take(line, session, lines, viewer)? {
+                return Ok(());
+            }
+        }
+    }
+    session.ending().map_or(Ok(()), |why| Err(Problem::new(why)))
+}
+
+/// Executes a line of shell input. Returns `false` if the program should exit.
+fn take(line: ConsoleLine, session: &mut dyn Console, lines: &mut ConsoleLines, viewer: Viewer) -> Result<bool, Problem> {
+    let reply = match line {
+        ConsoleLine::Text(line) => session.execute(&line),
+        ConsoleLine::Refused(why) => session.reject_line(&why),
+        // Keep serving at the end of a script, because clients may still be running.
+        ConsoleLine::End if !lines.is_terminal() => return Ok(true),
+        ConsoleLine::End => return Ok(false),
+    };
+    if !reply.text.is_empty() {
+        output::line(&reply.text)?;
+    }
+    match reply.next {
+        AfterLine::Continue => {}
+        AfterLine::Watch(_) => {
+            // An error such as a full disk must not stop the cluster.
+            if let Err(problem) = watch(session, lines, viewer) {
+                problem.print();
+                lines.answered(session);
+            }
+            return Ok(true);
+        }
+        AfterLine::Quit => return Ok(false),
+    }
+    lines.answered(session);
+    Ok(true)
+}
+
+/// Opens the terminal UI to show the events that the session has recorded so far. The UI runs on a separate thread so that clients
+/// are still served. The next prompt appears when the UI is closed.
+#[allow(clippy::disallowed_methods, reason = "the cluster must keep running while the terminal UI waits for keyboard input")]
+fn watch(session: &mut dyn Console, lines: &ConsoleLines, viewer: Viewer) -> Result<(), Problem> {
+    let file = std::env::temp_dir().join(format!("tribunal-{}.trace", std::process::id()));
+    let saved = session.save_trace(&file);
+    let recorded = saved.map_err(Problem::new).and_then(|_| source::open_trace(&file));
+    // The temporary file is no longer needed, because it has either been read or was never created.
+    drop(std::fs::remove_file(&file));
+    let (recorded, prompt) = (recorded?, lines.next_prompt(session));
+    std::thread::spawn(move || {
+        if let Err(problem) = viewer(recorded) {
+            problem.print();
+        }
+        prompt();
+    });
+    Ok(())
+}
+
+/// Returns a flag that is set on Ctrl-C, on SIGTERM or when the terminal is closed. A second signal exits the program immediately.
+#[cfg(unix)]
+#[allow(clippy::disallowed_methods, reason = "the thread waits for signals")]
+pub(super) fn end_on_signal(caller: &Caller) -> Result<Arc<AtomicBool>, Problem> {
+    use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+
+    let stop = Arc::new(AtomicBool::new(false));
+    for signal in [SIGINT, SIGTERM, SIGHUP] {
+        signal_hook::flag::register_conditional_shutdown(signal, 130, Arc::clone(&stop))?;
+    }
+    let (flag, caller) = (Arc::clone(&stop), caller.clone());
+    let mut signals = signal_hook::iterator::Signals::new([SIGINT, SIGTERM, SIGHUP])?;
+    std::thread::spawn(move || {
+        for _ in &mut signals {
+            flag.store(true, Ordering::Relaxed);
+            caller.call();
+        }
+    });
+    Ok(stop)
+}
+
+#[cfg(not(unix))]
+pub(super) fn end_on_signal(_: &Caller) -> Result<Arc<AtomicBool>, Problem> {
+    Ok(Arc::default())
+}

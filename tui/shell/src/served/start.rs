@@ -1,0 +1,197 @@
+//! Starts the clusters of `tribunal serve` and opens their ports.
+//!
+//! The cluster runs on the main thread. A separate thread reads the shell commands, because reading blocks. With two clusters, each
+//! cluster has a dedicated thread (see `two`).
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use tribunal::live::{ClusterText, Live};
+use tribunal::scenario::Scenario;
+use tribunal::time::Timestamp;
+use tribunal_console::files::{CommandPaths, OutputKind};
+use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::{output, source};
+use tribunal_serve::security::ControlToken;
+use tribunal_serve::{AddressError, Advertised, Caller, Listen, OpenError, Opened};
+
+use super::console::Console;
+use super::control::Control;
+use super::lines::ConsoleLines;
+use super::main_loop::{self, Viewer, end_on_signal};
+use super::security::{self, SecurityOptions};
+use super::two::TwoClusters;
+use super::without_effect;
+use crate::pair::thread::{LineEnd, start_both};
+use crate::pair::{self, ClusterAddress};
+use crate::prompt::PromptSession;
+
+/// The options of `tribunal serve`.
+#[derive(Args, Clone, Debug)]
+pub struct ServeOptions {
+    /// The port of the first broker. The other brokers use consecutive ports. If you specify 0, each broker gets a free port. The
+    /// port numbers of a second cluster are 100 higher unless you specify a port for each cluster, as in 9092,9192.
+    #[arg(long, default_value = "9092", value_delimiter = ',')]
+    port: Vec<u16>,
+    /// The address to listen on, which is also advertised to clients.
+    #[arg(long, default_value = "127.0.0.1")]
+    host: String,
+    /// The address to advertise to clients that connect through a proxy or a container's port mapping. If you give only the first
+    /// broker's address, the other brokers advertise consecutive ports. Alternatively, give a comma-separated list with one address
+    /// per broker. With two clusters, pass this option once for each cluster.
+    #[arg(long, value_name = "HOST:PORT")]
+    advertise: Vec<Advertised>,
+    #[command(flatten)]
+    security: SecurityOptions,
+    /// Do not read commands from standard input.
+    #[arg(long)]
+    no_prompt: bool,
+    /// Accept JSON commands from programs on this port of 127.0.0.1 (0 selects a free port), or on a Unix socket at this path.
+    /// With --tls or --passwords, each request must contain the token from the file DIRECTORY/control.token.
+    #[arg(long, value_name = "PORT|FILE")]
+    control: Option<String>,
+    /// Save the session to this file, so that `tribunal replay` can rerun it without the clients.
+    #[arg(long, value_name = "FILE")]
+    session: Option<PathBuf>,
+    /// The seed of the simulation, such as 0x2a17 or 10775.
+    #[arg(long, default_value = "1", value_parser = source::seed)]
+    seed: u64,
+}
+
+impl ServeOptions {
+    /// Serves the cluster of the scenario `name`, or the default cluster, until the program is asked to exit.
+    pub fn serve(&self, name: Option<&String>, viewer: Viewer) -> Result<ExitVerdict, Problem> {
+        let scenario = name.map(|name| source::find(name)).transpose()?;
+        let address = pair::single_address(&self.port, &self.advertise)?;
+        let paths = self.declare_outputs(self.shared_paths(name)?, scenario.as_ref())?;
+        let (mut session, opened) = self.open(scenario.as_ref(), &address, tribunal_serve::now(), None)?;
+        session.protect(paths);
+        let ended = self.attend(&mut session, &opened.caller, &[("", &opened)], self.security.folder().cloned().as_slice(), viewer);
+        finish_recording(&mut session, self.session.as_deref())?;
+        ended
+    }
+
+    /// Like [`ServeOptions::serve`], but serves two clusters.
+    pub fn serve_two(&self, names: [&String; 2], viewer: Viewer) -> Result<ExitVerdict, Problem> {
+        let pair = &pair::read(names[0], names[1])?;
+        let ([west, east], [west_address, east_address]) = (pair, pair::addresses(pair, &self.port, &self.advertise)?);
+        let file_of = |cluster: &str| self.session.as_deref().map(|file| pair::file_of(file, cluster));
+        let of_cluster = |name: &str| Self { session: file_of(name), security: self.security.of_cluster(name), ..self.clone() };
+        let paths = self.shared_paths(names)?;
+        let paths =
+            pair.iter().try_fold(paths, |paths, scenario| of_cluster(&scenario.name).declare_outputs(paths, Some(scenario)))?;
+        let now = tribunal_serve::now();
+        let starts = [(west.clone(), west_address), (east.clone(), east_address)].map(|(scenario, address)| {
+            let (options, paths) = (of_cluster(&scenario.name), paths.clone());
+            move |end: LineEnd| {
+                let (mut session, opened) = options.open(Some(&scenario), &address, now, Some(end))?;
+                session.protect(paths);
+                Ok((session, opened))
+            }
+        });
+        let clusters = start_both(pair, starts)?;
+        let [west, east] = clusters.each_ref().map(|cluster| (format!("{}.", cluster.name), cluster.opened.clone()));
+        let mut two = TwoClusters::of(clusters);
+        let folders: Vec<PathBuf> = pair.iter().filter_map(|it| self.security.of_cluster(&it.name).folder().cloned()).collect();
+        let ended = self.attend(&mut two, &Caller::of_this_thread(), &[(&west.0, &west.1), (&east.0, &east.1)], &folders, viewer);
+        for cluster in &two.clusters {
+            let file = file_of(&cluster.name);
+            cluster.ask(move |session| finish_recording(session, file.as_deref()))??;
+        }
+        ended
+    }
+
+    /// Declares the files that do not belong to one cluster.
+    fn shared_paths<'a>(&self, scenarios: impl IntoIterator<Item = &'a String>) -> Result<CommandPaths, Problem> {
+        let socket = self.control.iter().filter(|address| address.parse::<u16>().is_err());
+        Ok(CommandPaths::reading(scenarios).writing("--control", socket, OutputKind::Managed)?)
+    }
+
+    /// Checks the output paths of one cluster and adds them to `paths`.
+    fn declare_outputs(&self, paths: CommandPaths, scenario: Option<&Scenario>) -> Result<CommandPaths, Problem> {
+        Ok(self.security.declare_outputs(paths, scenario)?.writing("--session", &self.session, OutputKind::Recording)?)
+    }
+
+    /// Starts a cluster and opens its brokers' ports. `line` is the link to the other cluster, if there are two clusters.
+    fn open(
+        &self,
+        scenario: Option<&Scenario>,
+        address: &ClusterAddress,
+        now: Timestamp,
+        line: Option<LineEnd>,
+    ) -> Result<(PromptSession, Opened), Problem> {
+        let (cluster, left_out) = ClusterText::served(scenario, now)?;
+        let (cluster, protection) = self.security.apply(cluster, scenario)?;
+        let mut live = Live::start_cluster(self.seed, cluster)?;
+        if let Some(file) = &self.session {
+            live.record_session(file).map_err(Problem::new)?;
+        }
+        let label = scenario.filter(|_| line.is_some()).map(|scenario| format!("{}: ", scenario.name)).unwrap_or_default();
+        let listen = Listen { host: &self.host, port: address.port, advertised: address.advertised.as_ref() };
+        let started = live.now();
+        let opened = tribunal_serve::open_protected(&mut live, listen, protection.as_ref(), |mut host| {
+            line.into_iter().for_each(|line| line.connect(&mut host, started));
+            Box::new(host)
+        });
+        let (opened, protected) = opened.map_err(|error| match error {
+            OpenError::Security(_) | OpenError::Address(AddressError::Unresolved { .. } | AddressError::OtherCount { .. }) => {
+                Problem::new(format!("{label}{error}"))
+            }
+            OpenError::Address(AddressError::Taken { .. } | AddressError::TooFewPorts { .. }) => {
+                Problem::with_help(format!("{label}{error}"), "choose a different port with --port")
+            }
+        })?;
+        if !left_out.is_empty() {
+            output::line(&format!(
+                "{label}The scenario's clients ({}) are not started, because your clients replace them.",
+                left_out.join(", ")
+            ))?;
+        }
+        for key in scenario.into_iter().flat_map(without_effect) {
+            output::line(&format!("{label}warning: this Kafka setting has no effect in the simulator: {key}"))?;
+        }
+        if let Some(warning) = security::warning(&protected, &live, &self.host).filter(|_| opened.endpoints.is_public()) {
+            output::line(&format!("{label}{warning}"))?;
+        }
+        if let Some(protection) = &protection {
+            output::line(&format!("{label}{}", security::described(&protected, &protection.folder)))?;
+        }
+        Ok((PromptSession::of(live), opened))
+    }
+
+    /// Announces that the clusters are ready, and then executes commands until the program exits. Each cluster is paired with the
+    /// prefix to print before its `bootstrap.servers`. `folders` lists the credential directories of secured clusters.
+    fn attend(
+        &self,
+        console: &mut dyn Console,
+        caller: &Caller,
+        clusters: &[(&str, &Opened)],
+        folders: &[PathBuf],
+        viewer: Viewer,
+    ) -> Result<ExitVerdict, Problem> {
+        let stop = end_on_signal(caller)?;
+        // Open the control port before printing the `ready:` line, which scripts wait for.
+        let token = (!folders.is_empty()).then(ControlToken::generate);
+        let control = self.control.as_deref().map(|address| Control::open(address, token.clone(), caller)).transpose()?;
+        if let Some(control) = &control {
+            for (token, folder) in token.as_ref().into_iter().cycle().zip(folders) {
+                token.save(folder).map_err(Problem::new)?;
+                let file = ControlToken::path(folder).display().to_string();
+                output::line(&format!("security: control requests must contain the token in {}", output::shown(&file)))?;
+            }
+            output::line(&format!("control: {}", output::shown(&control.address)))?;
+        }
+        let ready = clusters.iter().map(|(prefix, opened)| format!("ready: {prefix}bootstrap.servers={}", opened.bootstrap));
+        output::line(&ready.collect::<Vec<_>>().join("\n"))?;
+        let mut lines = if self.no_prompt { ConsoleLines::none() } else { ConsoleLines::read(caller, console) };
+        main_loop::run(console, caller, &stop, control.as_ref(), &mut lines, viewer).map(|()| ExitVerdict::Met)
+    }
+}
+
+/// Finishes the `--session` file and prints where it was saved.
+fn finish_recording(session: &mut PromptSession, file: Option<&Path>) -> Result<(), Problem> {
+    match (file, session.finish_recording()) {
+        (Some(file), Some(recorded)) => output::line(&source::saved_session(file, recorded.map_err(Problem::new)?)),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,44 @@
+//! Selects the animation that `tribunal export --scene` writes.
+
+use std::sync::Arc;
+
+use tribunal::ids::Offset;
+use tribunal_console::problem::Problem;
+use tribunal_console::source::{self, ScenarioOptions};
+use tribunal_screen::launch;
+
+use crate::scene::{FlowRun, Focus, NoScene, Scene, SceneForm, Wanted};
+
+/// Returns a run as an animated SVG image. The image shows the Flow view, unless `record` names a record such as `orders-0@1` or
+/// the lesson follows one record.
+pub fn animation(options: &ScenarioOptions, partition: Option<&str>, record: Option<&str>) -> Result<String, Problem> {
+    let recorded = source::record(options)?;
+    let mut model = launch::model(recorded, options);
+    launch::choose_partition(&mut model, partition)?;
+    let recording = Arc::clone(&model.recording);
+    let named = match record {
+        None => None,
+        Some(text) => {
+            let place = text.rsplit_once('@').and_then(|(name, offset)| Some((name, offset.parse().ok()?)));
+            let (name, offset) = place.ok_or_else(|| {
+                Problem::new(format!("invalid record `{text}`: expected a partition and an offset, such as orders-0@1"))
+            })?;
+            launch::choose_partition(&mut model, Some(name))?;
+            Some(Offset(offset))
+        }
+    };
+    let chosen = model.shown().and_then(|shown| shown.id).filter(|_| partition.is_some() || named.is_some());
+    if let Some(scenario) = recording.scenario.as_deref().filter(|scenario| named.is_none() && !scenario.lesson().follows_record) {
+        let is_as_written = source::without_additions(options).is_none() && scenario.settings.is_empty();
+        let run = FlowRun { trace: &recording.trace, scenario, is_as_written, selected: chosen };
+        return Ok(Scene::of_flows(&[run], SceneForm::File).pop().map(|scene| scene.svg).unwrap_or_default());
+    }
+    let wanted = match (chosen, named) {
+        (Some(partition), Some(offset)) => Wanted::Record(partition, offset),
+        (Some(partition), None) => Wanted::Partition(partition),
+        (None, _) if partition.is_some() || named.is_some() => return Err(Problem::new(NoScene::NoRecord.to_string())),
+        (None, _) => Wanted::Any,
+    };
+    let scene = Focus::of(&recording.trace, wanted).and_then(|focus| Scene::of(&recording.trace, &focus, SceneForm::File));
+    Ok(scene.map_err(|why| Problem::new(why.to_string()))?.svg)
+}
