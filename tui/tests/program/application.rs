@@ -2,57 +2,34 @@
 
 #![allow(clippy::indexing_slicing, clippy::disallowed_methods, reason = "a test may panic, and waits for a program")]
 
-use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::{Command, Stdio};
 
 use super::serve::Client;
+use crate::files::Directory;
+use crate::process::{Piped, finish, next_line, program};
 
 fn tribunal_test(arguments: &[&str]) -> (Option<i32>, String) {
-    let done = Command::new(env!("CARGO_BIN_EXE_tribunal")).arg("test").args(arguments).output().expect("it runs");
-    let said = String::from_utf8([done.stdout, done.stderr].concat()).expect("it prints UTF-8");
-    (done.status.code(), said)
+    finish(program(["test"]).args(arguments))
 }
 
 /// Retries a record until a broker acknowledges it, like a producer without `enable.idempotence`. Returns the exit status and the
 /// verdict.
 fn send_until_acknowledged(arguments: &[&str]) -> (Option<i32>, String) {
-    // Tests run in parallel, so each test uses a separate file.
-    let (process, test) = (std::process::id(), std::thread::current().id());
-    let scenario = std::env::temp_dir().join(format!("tribunal-application-{process}-{test:?}.toml"));
-    std::fs::write(
-        &scenario,
+    let directory = Directory::empty();
+    directory.write("topic.toml",
         "name = \"topic\"\nduration = \"1min\"\ncluster = { brokers = 3 }\ntopics = [{ name = \"orders\", replication-factor = 3 }, { name = \"parcels\" }]\n",
-    )
-    .expect("it can be written");
+);
     // The command prints the bootstrap addresses and exits when its input is closed.
-    let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
-        .arg("test")
-        .arg(&scenario)
-        .args(arguments)
-        .args(["--", "sh", "-c", "echo $KAFKA_BOOTSTRAP_SERVERS; cat"])
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .expect("the binary was built");
-    let mut output = BufReader::new(child.stdout.take().expect("its output is a pipe"));
-    let mut addresses = String::new();
-    if arguments.contains(&"--json") {
-        // With `--json`, standard output is reserved for the verdict.
-        let errors = child.stderr.as_mut().expect("its errors are a pipe");
-        BufReader::new(errors).read_line(&mut addresses).expect("it prints UTF-8");
-    } else {
-        output.read_line(&mut addresses).expect("it prints UTF-8");
-    }
+    let mut command = program(["test"]);
+    command.arg(directory.path("topic.toml")).args(arguments).args(["--", "sh", "-c", "echo $KAFKA_BOOTSTRAP_SERVERS; cat"]);
+    let mut test = Piped::start(command.stderr(Stdio::piped()));
+    // With `--json`, standard output is reserved for the verdict.
+    let addresses = if arguments.contains(&"--json") { next_line(&mut test.errors()) } else { test.line() };
     let addresses: Vec<&str> = addresses.trim().split(',').collect();
     let (topic, leader) = Client::connect(addresses.first().expect("it has brokers")).leader("orders");
     let leader = addresses.get(leader).expect("it is one of the brokers");
     while Client::connect(leader).produce(topic, b"hello").is_none() {}
-    drop(std::fs::remove_file(&scenario));
-    drop(child.stdin.take());
-    let mut verdict = String::new();
-    output.read_to_string(&mut verdict).expect("it prints UTF-8");
-    (child.wait().expect("it ends").code(), verdict)
+    test.end()
 }
 
 #[test]
@@ -133,7 +110,7 @@ fn a_run_with_a_harmed_answer_runs_again_without_the_command() {
     let file = std::env::temp_dir().join(format!("tribunal-application-{}.session", std::process::id())).display().to_string();
     let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop", "--session", &file]);
     assert!(status == Some(1) && verdict.contains("Replay it with `tribunal replay`"), "{verdict}");
-    let replay = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["replay", &file]).output().expect("it runs");
+    let replay = program(["replay", &file]).output().expect("it runs");
     drop(std::fs::remove_file(&file));
     assert!(replay.status.success() && replay.stdout.starts_with(b"PASSED: the replay produced the same "), "{replay:?}");
 }
@@ -159,21 +136,16 @@ fn the_last_values_of_a_topic_are_those_of_a_file() {
 
 #[test]
 fn an_interrupted_test_ends_its_command_and_keeps_the_run() {
-    let trace = std::env::temp_dir().join(format!("tribunal-interrupted-{}.trace", std::process::id()));
-    let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-    let command =
-        ["test", "--record", &trace.display().to_string(), "--", "sh", "-c", "echo $$; sleep 3600 & wait"].map(str::to_owned);
-    let mut child = child.args(command).stdout(Stdio::piped()).spawn().expect("the binary was built");
-    let mut output = BufReader::new(child.stdout.take().expect("its output is a pipe"));
-    output.read_line(&mut String::new()).expect("it prints UTF-8");
-    let sent = Command::new("kill").args(["-TERM", &child.id().to_string()]).status();
+    let directory = Directory::empty();
+    let trace = directory.path("run.trace");
+    let mut test = Piped::start(program(["test", "--record"]).arg(&trace).args(["--", "sh", "-c", "echo $$; sleep 3600 & wait"]));
+    test.line();
+    let sent = Command::new("kill").args(["-TERM", &test.child.id().to_string()]).status();
     assert!(sent.expect("there is kill").success());
     // The output pipe closes only after every process that the command started has exited.
-    let mut verdict = String::new();
-    output.read_to_string(&mut verdict).expect("it prints UTF-8");
-    assert!(child.wait().expect("it ends").code() == Some(1) && verdict.contains("the test was interrupted"), "{verdict}");
+    let (status, verdict) = test.end();
+    assert!(status == Some(1) && verdict.contains("the test was interrupted"), "{verdict}");
     assert!(trace.exists(), "the run is kept");
-    drop(std::fs::remove_file(&trace));
 }
 
 #[test]

@@ -24,6 +24,9 @@ use excerpts::{CHAPTERS, Excerpt};
 use glossary::glossary;
 use museum::museum;
 
+use crate::files::Directory;
+use crate::process::stdout as text;
+
 const LINES_PER_CHAPTER: usize = 250;
 const LINES_PER_EXCERPT: usize = 64;
 const ANCHORS: usize = 40;
@@ -404,17 +407,8 @@ fn tribunal(command: &str) -> Output {
         return program.output().expect("the binary was built");
     }
     // `learn` writes answer files, so each command gets an empty directory.
-    static NUMBER: AtomicU32 = AtomicU32::new(0);
-    let number = NUMBER.fetch_add(1, Ordering::Relaxed);
-    let folder = std::env::temp_dir().join(format!("tribunal-book-{}-{number}", std::process::id()));
-    fs::create_dir_all(&folder).expect("a folder for this command");
-    let output = program.current_dir(&folder).output().expect("the binary was built");
-    fs::remove_dir_all(&folder).expect("the folder of this command");
-    output
-}
-
-fn text(output: &Output) -> String {
-    String::from_utf8(output.stdout.clone()).expect("the program prints UTF-8")
+    let directory = Directory::empty();
+    program.current_dir(&directory.0).output().expect("the binary was built")
 }
 
 /// Removes trailing spaces and source line numbers. A line number changes whenever the code above it is edited.
@@ -535,18 +529,5 @@ fn commands_in(text: &str) -> Vec<String> {
 
 /// Splits a command into words, handling quotes as a shell does.
 fn words(command: &str) -> Vec<String> {
-    let (mut words, mut word, mut quote) = (Vec::new(), None::<String>, None);
-    for letter in command.chars() {
-        match (quote, letter) {
-            (Some(open), letter) if letter == open => quote = None,
-            (None, '\'' | '"') => {
-                quote = Some(letter);
-                word.get_or_insert_default();
-            }
-            (None, ' ') => words.extend(word.take()),
-            (_, letter) => word.get_or_insert_default().push(letter),
-        }
-    }
-    words.extend(word);
-    words
+    shlex::split(command).expect("the quotes are balanced")
 }

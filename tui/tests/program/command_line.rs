@@ -3,18 +3,16 @@
 #![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
 
 use std::path::PathBuf;
-use std::process::{Command, Output};
+use std::process::Output;
+
+use crate::process::{feed, printed, program};
 
 fn tribunal(arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_tribunal")).args(arguments).env("NO_COLOR", "1").output().expect("the binary was built")
+    program(arguments).env("NO_COLOR", "1").output().expect("the binary was built")
 }
 
 fn status(output: &Output) -> i32 {
     output.status.code().expect("it exits by itself")
-}
-
-fn printed(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
 }
 
 fn scratch(name: &str) -> PathBuf {
@@ -65,16 +63,7 @@ fn the_lost_ack_is_shown_and_its_rule_keeps_the_record() {
 
 #[test]
 fn a_guided_story_is_told_and_answered_without_a_terminal() {
-    use std::io::Write as _;
-    let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
-        .args(["watch", "06-lost-ack", "--narrate"])
-        .env("LC_ALL", "C")
-        .stdin(std::process::Stdio::piped())
-        .stdout(std::process::Stdio::piped())
-        .spawn()
-        .expect("the binary was built");
-    child.stdin.take().expect("it is piped").write_all(b"2\nno\n").expect("it reads its input");
-    let output = child.wait_with_output().expect("it ends");
+    let output = feed(program(["watch", "06-lost-ack", "--narrate"]).env("LC_ALL", "C"), "2\nno\n");
     let text = printed(&output);
     assert_eq!(status(&output), 0, "{text}");
     assert!(text.is_ascii() && text.ends_with("2 of 2 answered correctly.\n"), "{text}");

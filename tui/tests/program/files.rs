@@ -2,9 +2,11 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
+
+use crate::process::{finish, program};
 
 pub(super) const TINY: &str = r#"name = "tiny"
 duration = "1s"
@@ -24,12 +26,17 @@ faults = [{ at = "0.5s", response = "Produce=drop" }]
 expect = { holds = ["no-duplicates"] }
 "#;
 
-/// A temporary working directory that contains `tiny.toml`.
-pub(super) struct Directory(TempDir);
+/// A temporary working directory, which is removed on drop.
+pub(super) struct Directory(pub(super) TempDir);
 
 impl Directory {
+    pub(super) fn empty() -> Self {
+        Self(TempDir::new().expect("a temporary directory"))
+    }
+
+    /// Creates a directory that contains `tiny.toml`.
     pub(super) fn new() -> Self {
-        let directory = Self(TempDir::new().expect("a temporary directory"));
+        let directory = Self::empty();
         directory.write("tiny.toml", TINY);
         directory
     }
@@ -47,8 +54,8 @@ impl Directory {
     }
 
     fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-        command.args(line.split(' ')).current_dir(&self.0).env("NO_COLOR", "1");
+        let mut command = program(line.split(' '));
+        command.current_dir(&self.0).env("NO_COLOR", "1");
         command
     }
 
@@ -60,8 +67,8 @@ impl Directory {
     pub(super) fn run_with_input(&self, line: &str, input: &str) -> (i32, String) {
         self.write("input", input);
         let input = fs::File::open(self.path("input")).expect("the file was written");
-        let Output { status, stdout, stderr } = self.command(line).stdin(input).output().expect("the program starts");
-        (status.code().expect("the program exits"), String::from_utf8([stdout, stderr].concat()).expect("the output is UTF-8"))
+        let (status, printed) = finish(self.command(line).stdin(input));
+        (status.expect("the program exits"), printed)
     }
 
     /// Checks that a command line is rejected with `message` before it prints anything else.

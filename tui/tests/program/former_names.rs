@@ -3,21 +3,16 @@
 #![allow(clippy::indexing_slicing, reason = "a missing JSON key fails the test")]
 
 use std::fs;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
+use crate::process::{feed, printed, program};
+
 /// Runs the program with `input` on its standard input. Returns the exit status and everything that the program printed.
 fn tribunal_with_input(command: &str, input: &str) -> (Option<i32>, String) {
-    let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-    program.args(command.split(' ')).current_dir(scratch()).env("NO_COLOR", "1");
-    let mut child =
-        program.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the program starts");
-    child.stdin.take().expect("the input is a pipe").write_all(input.as_bytes()).expect("the program reads its input");
-    let output = child.wait_with_output().expect("the program exits");
-    (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+    let output = feed(program(command.split(' ')).current_dir(scratch()).env("NO_COLOR", "1"), input);
+    (output.status.code(), printed(&output))
 }
 
 fn tribunal(command: &str) -> (Option<i32>, String) {

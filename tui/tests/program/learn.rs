@@ -11,6 +11,9 @@ use tribunal::trial::explore::{Plan, explore};
 use tribunal_tui::learn::grade::{FIRST_SEED, first_seed};
 use tribunal_tui::learn::{Exercise, Report, StudentAnswer, grade, text};
 
+use crate::files::Directory;
+use crate::process::{finish, program};
+
 fn graded(exercise: &Exercise, answer: &str) -> Result<Report, ScenarioError> {
     graded_from(exercise, answer, FIRST_SEED)
 }
@@ -226,49 +229,19 @@ fn an_answer_in_rust_that_does_not_compile_says_where_and_why() {
     }
 }
 
-/// A student's working directory, which is removed on drop.
-struct Student(PathBuf);
-
-impl Student {
-    fn new(name: &str) -> Self {
-        let folder = std::env::temp_dir().join(format!("tribunal-learn-{name}-{}", std::process::id()));
-        let _ = fs::remove_dir_all(&folder);
-        fs::create_dir_all(&folder).expect("a folder for this test");
-        Self(folder)
-    }
-
-    fn path(&self, name: &str) -> PathBuf {
-        self.0.join(name)
-    }
-
-    fn write(&self, name: &str, text: impl AsRef<[u8]>) {
-        fs::write(self.path(name), text).expect("the folder can be written");
-    }
-
-    fn read(&self, name: &str) -> String {
-        fs::read_to_string(self.path(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
-    }
-
+impl Directory {
     /// Runs `tribunal learn` in the student's directory. Returns the exit status and the output.
     fn learn(&self, arguments: &[&str]) -> (i32, String) {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-        program.arg("learn").args(arguments).current_dir(&self.0).env("LANG", "C.UTF-8").env("NO_COLOR", "1");
-        let Output { status, stdout, stderr } = program.stdin(std::process::Stdio::null()).output().expect("the binary was built");
-        let text = String::from_utf8_lossy(&stdout).into_owned() + &String::from_utf8_lossy(&stderr);
+        let (status, text) =
+            finish(program(["learn"]).args(arguments).current_dir(&self.0).env("LANG", "C.UTF-8").env("NO_COLOR", "1"));
         assert!(!text.contains("panicked"), "{arguments:?}: {text}");
-        (status.code().expect("it ends by itself"), text)
-    }
-}
-
-impl Drop for Student {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
+        (status.expect("it ends by itself"), text)
     }
 }
 
 #[test]
 fn a_student_begins_fails_asks_for_hints_and_passes() {
-    let student = Student::new("passes");
+    let student = Directory::empty();
     let solution = Exercise::find(&Exercise::all(), "06-durable").expect("there is this exercise").solution.clone();
     assert_eq!(student.learn(&["check", "durable"]).0, 1, "the starter is written and fails");
     assert_eq!(student.learn(&["solution", "6"]).0, 1, "there are hints left");
@@ -285,7 +258,7 @@ fn a_student_begins_fails_asks_for_hints_and_passes() {
 
 #[test]
 fn a_student_may_choose_an_exercise_and_has_seeds_of_their_own() {
-    let student = Student::new("chooses");
+    let student = Directory::empty();
     assert!(student.learn(&["--salt", "alice", "next", "old-rule"]).1.contains("Your seeds start at "));
     assert!(student.learn(&[]).1.contains("next    07-old-rule"));
     student.write("07-old-rule.toml", "seed = 22");
@@ -299,7 +272,7 @@ fn a_student_may_choose_an_exercise_and_has_seeds_of_their_own() {
 
 #[test]
 fn no_file_of_a_student_is_lost() {
-    let student = Student::new("kept");
+    let student = Directory::empty();
     student.write("06-durable.toml", "# mine\n");
     student.write("06-durable.toml.1", "# older\n");
     student.write("tribunal-learn.txt", "my notes\npassed 06-durable 2026-12-01\n");
@@ -312,7 +285,7 @@ fn no_file_of_a_student_is_lost() {
 
 #[test]
 fn a_file_that_cannot_be_read_gets_a_sentence_and_the_progress_stays() {
-    let student = Student::new("unreadable");
+    let student = Directory::empty();
     student.write("tribunal-learn.txt", "passed 06-durable 2026-12-01\n");
     let fails = |words: &str| {
         let (status, text) = student.learn(&["check", "6"]);
@@ -334,7 +307,7 @@ fn a_file_that_cannot_be_read_gets_a_sentence_and_the_progress_stays() {
 
 #[test]
 fn a_progress_that_cannot_be_read_is_not_replaced() {
-    let student = Student::new("progress");
+    let student = Directory::empty();
     let noise = b"\xff\xfe\x00";
     student.write("tribunal-learn.txt", noise);
     let solution = Exercise::find(&Exercise::all(), "06-durable").expect("there is this exercise").solution.clone();
@@ -347,7 +320,7 @@ fn a_progress_that_cannot_be_read_is_not_replaced() {
 
 #[test]
 fn a_function_in_rust_that_loses_a_record_leaves_its_run_for_the_screen() {
-    let student = Student::new("rust");
+    let student = Directory::empty();
     let (status, text) = student.learn(&["check", "high-watermark"]);
     assert!(status == 1 && text.contains("Not passed yet."), "{text}");
     let starter = student.read("06-high-watermark.rs");
@@ -358,8 +331,7 @@ fn a_function_in_rust_that_loses_a_record_leaves_its_run_for_the_screen() {
         status == 1 && text.contains("Your result: ") && text.contains("tribunal watch 06-high-watermark.trace --at "),
         "{text}"
     );
-    let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-    let shown = program.args(["watch", "06-high-watermark.trace", "--snapshot", "80x24"]).current_dir(&student.0).output();
+    let shown = program(["watch", "06-high-watermark.trace", "--snapshot", "80x24"]).current_dir(&student.0).output();
     assert!(shown.expect("the binary was built").status.success(), "the saved run opens");
     // A receipt contains the source code, which the teacher's grader compiles and runs again.
     assert_eq!(student.learn(&["receipt", "alice"]).0, 0);
@@ -370,9 +342,8 @@ fn a_function_in_rust_that_loses_a_record_leaves_its_run_for_the_screen() {
 
 #[test]
 fn without_a_compiler_one_sentence_says_so() {
-    let student = Student::new("no-rustc");
-    let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-    let output = program.args(["learn", "check", "high-watermark"]).current_dir(&student.0).env("PATH", "").output();
+    let student = Directory::empty();
+    let output = program(["learn", "check", "high-watermark"]).current_dir(&student.0).env("PATH", "").output();
     let output = output.expect("the binary was built");
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(output.status.code() == Some(2) && text.contains("the compiler `rustc` was not found"), "{text}");
@@ -380,7 +351,7 @@ fn without_a_compiler_one_sentence_says_so() {
 
 #[test]
 fn a_teacher_grades_receipts_again() {
-    let student = Student::new("receipts");
+    let student = Directory::empty();
     let solution = Exercise::find(&Exercise::all(), "06-durable").expect("there is this exercise").solution.clone();
     student.write("06-durable.toml", &solution);
     student.write("07-old-rule.toml", "seed = 2");
@@ -406,7 +377,7 @@ fn a_teacher_grades_receipts_again() {
 
 #[test]
 fn receipts_are_found_as_students_send_them() {
-    let student = Student::new("sent-receipts");
+    let student = Directory::empty();
     assert_eq!(student.learn(&["receipt", "anna"]).0, 0);
     let text = student.read("anna.receipt.toml");
     let folder = student.0.join("class/Berta_4711_file");
@@ -431,7 +402,7 @@ fn receipts_are_found_as_students_send_them() {
 /// If an answer changes after it has passed, it is graded again before its status is shown.
 #[test]
 fn a_spoiled_answer_is_no_longer_passed() {
-    let student = Student::new("spoiled");
+    let student = Directory::empty();
     let answer = |ms: &str| student.write("01-how-long.toml", format!("set = {{ \"topic.orders.retention.ms\" = {ms} }}"));
     answer("7000");
     assert_eq!(student.learn(&["check", "01"]).0, 0);
@@ -491,7 +462,7 @@ fn an_answer_that_passed_course_3_still_counts() {
 /// Teachers' spreadsheets refer to columns by position, and students select an exercise by its chapter number.
 #[test]
 fn new_exercises_do_not_displace_existing_ones() {
-    let student = Student::new("columns");
+    let student = Directory::empty();
     student.write("ann.receipt.toml", "version = \"0.1.0+course.3\"\n[answers]\n");
     let (_, table) = student.learn(&["grade", ".", "--csv"]);
     let head: Vec<_> = table.lines().next().expect("the table has a head").split(',').collect();
@@ -506,7 +477,7 @@ fn new_exercises_do_not_displace_existing_ones() {
 /// solutions fail a current goal.
 fn passes_as_then(earlier: &[Exercise], course: u32, version: &str) {
     let count = earlier.len();
-    let (student, newcomer) = (Student::new(&format!("earlier-{course}")), Student::new(&format!("newcomer-{course}")));
+    let (student, newcomer) = (Directory::empty(), Directory::empty());
     let (mut progress, mut answers) = (String::new(), String::new());
     for exercise in earlier {
         student.write(&exercise.file(), &exercise.solution);
@@ -534,7 +505,7 @@ fn passes_as_then(earlier: &[Exercise], course: u32, version: &str) {
 
 #[test]
 fn a_shop_grows_and_keeps_what_its_owner_wrote() {
-    let student = Student::new("shop");
+    let student = Directory::empty();
     assert!(student.learn(&["next", "shop"]).1.contains("01-shop-office"));
     let mine = student.read("shop.toml").replace("\"latest\"", "\"earliest\"") + "\n# Mine.\n";
     student.write("shop.toml", &mine);

@@ -1,13 +1,14 @@
 //! Tests `tribunal open` by sending the HTTP requests that a browser would send.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
-use std::process::{Child, ChildStdout, Command, Stdio};
+
+use crate::files::Directory;
+use crate::process::{Piped, program};
 
 struct Program {
-    child: Child,
-    /// Keeps the pipe open, because the program exits when its standard output is closed.
-    _output: BufReader<ChildStdout>,
+    /// The pipe stays open, because the program exits when its standard output is closed.
+    _process: Piped,
     /// The server's address, in the form `127.0.0.1:PORT`.
     host: String,
     fragment: String,
@@ -15,14 +16,11 @@ struct Program {
 
 impl Program {
     fn start(arguments: &[&str]) -> Self {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-        let mut child = command.arg("open").args(arguments).arg("--no-browser").stdout(Stdio::piped()).spawn().expect("it starts");
-        let mut address = String::new();
-        let mut output = BufReader::new(child.stdout.take().expect("a pipe"));
-        output.read_line(&mut address).expect("it prints its address");
-        let address = address.trim().strip_prefix("http://").expect("an address");
+        let mut process = Piped::start(program(["open"]).args(arguments).arg("--no-browser"));
+        let address = process.line();
+        let address = address.strip_prefix("http://").expect("an address");
         let (host, fragment) = address.split_once('/').expect("a path");
-        Self { child, _output: output, host: host.to_owned(), fragment: fragment.to_owned() }
+        Self { _process: process, host: host.to_owned(), fragment: fragment.to_owned() }
     }
 
     /// Sends a request and returns the response, including its status line and headers.
@@ -40,13 +38,6 @@ impl Program {
     fn ask(&self, body: &str) -> String {
         let origin = format!("http://{}", self.host);
         self.answer("POST /ask/tab", &[("Host", &self.host), ("Origin", &origin)], body)
-    }
-}
-
-impl Drop for Program {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
@@ -83,9 +74,8 @@ fn the_page_and_its_runs_are_served_to_the_page_alone() {
 
 #[test]
 fn a_file_is_opened_and_a_mistake_is_reported_before_there_is_a_page() {
-    let folder = std::env::temp_dir().join(format!("tribunal-open-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).expect("a folder for this test");
-    let file = folder.join("calm.toml");
+    let directory = Directory::empty();
+    let file = directory.path("calm.toml");
     std::fs::write(&file, "name = \"calm\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n").expect("a new file");
     let name = file.to_str().expect("a plain name");
     {
@@ -94,10 +84,9 @@ fn a_file_is_opened_and_a_mistake_is_reported_before_there_is_a_page() {
         assert!(shown.contains("calm.toml") && shown.contains("toml="), "{shown}");
     }
     std::fs::write(&file, "name = \"calm\"\nduration = \"soon\"\n").expect("the same file");
-    let output = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["open", name, "--no-browser"]).output().expect("it runs");
+    let output = program(["open", name, "--no-browser"]).output().expect("it runs");
     assert_eq!(output.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&output.stderr).contains("calm.toml:2:"));
-    std::fs::remove_dir_all(&folder).expect("the folder of this test");
 }
 
 #[test]
@@ -117,7 +106,7 @@ fn the_port_can_be_chosen() {
     let first = Program::start(&[]);
     let (_, port) = first.host.split_once(':').expect("the address has a port");
     let port = port.to_owned();
-    let taken = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["open", "--no-browser", "--port", &port]).output();
+    let taken = program(["open", "--no-browser", "--port", &port]).output();
     assert_eq!(taken.expect("the program starts").status.code(), Some(2));
     drop(first);
     assert_eq!(Program::start(&["--port", &port]).host, format!("127.0.0.1:{port}"));

@@ -1,10 +1,10 @@
 //! Tests that the value of a password setting appears in no output of any command.
 
 use std::path::Path;
-use std::process::Command;
 
 use serde_json::json;
 
+use crate::process::{finish, program};
 use crate::secured::file_contains;
 use crate::serve::{Served, order};
 
@@ -58,9 +58,8 @@ set = { "ssl.key.password" = "MARKER-4711-c" }
 
 /// Runs a command in `folder`, checks that its output does not contain the secret, and returns the output.
 fn run(folder: &Path, line: &str) -> String {
-    let done = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(line.split(' ')).current_dir(folder).output().expect("it runs");
-    let output = String::from_utf8([done.stdout, done.stderr].concat()).expect("it prints UTF-8");
-    assert!(matches!(done.status.code(), Some(0 | 1)) && !output.contains(SECRET), "{line}: {output}");
+    let (status, output) = finish(program(line.split(' ')).current_dir(folder));
+    assert!(matches!(status, Some(0 | 1)) && !output.contains(SECRET), "{line}: {output}");
     output
 }
 

@@ -2,12 +2,12 @@
 
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
-use std::process::Command;
-
 use serde_json::Value;
 
+use crate::process::program;
+
 fn tribunal(arguments: &[&str]) -> String {
-    let done = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(arguments).env("LANG", "C.UTF-8").output().expect("it runs");
+    let done = program(arguments).env("LANG", "C.UTF-8").output().expect("it runs");
     assert!(done.stderr.is_empty(), "{}", String::from_utf8_lossy(&done.stderr));
     String::from_utf8(done.stdout).expect("it prints UTF-8")
 }
@@ -95,7 +95,7 @@ fn a_client_that_a_region_names_goes_when_a_run_is_made_small() {
         consumers = [{ id = "idler", assign = ["orders-0"] }]
         faults = [{ at = "2s", cut = ["west", "east"], heal-after = "1s" }, { at = "2.5s", power-off = "west" }]"#;
     std::fs::write(&file, text).expect("it can be written");
-    let done = Command::new(env!("CARGO_BIN_EXE_tribunal")).arg("shrink").arg(&file).arg("--lost").output().expect("it runs");
+    let done = program(["shrink"]).arg(&file).arg("--lost").output().expect("it runs");
     drop(std::fs::remove_file(&file));
     let small = String::from_utf8_lossy(&done.stdout);
     assert!(small.contains("machines") && small.contains("shop") && !small.contains("idler"), "{done:?}");

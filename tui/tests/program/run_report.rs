@@ -2,16 +2,18 @@
 
 #[cfg(unix)]
 use std::io::Read as _;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 #[cfg(unix)]
 use portable_pty::{CommandBuilder, PtySize, native_pty_system};
 use serde_json::Value;
 
+use crate::process::program;
+
 /// Runs a `tribunal …` command line with its output in a pipe, checks that it succeeds and returns the output.
 fn piped(command: &str) -> String {
     let arguments = command.strip_prefix("tribunal ").expect("the command starts with the program's name").split(' ');
-    let output = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(arguments).env("NO_COLOR", "1").stdin(Stdio::null()).output();
+    let output = program(arguments).env("NO_COLOR", "1").stdin(Stdio::null()).output();
     let output = output.expect("the program starts");
     assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
     String::from_utf8(output.stdout).expect("the output is UTF-8")

@@ -8,7 +8,7 @@ use serde_json::json;
 use tempfile::TempDir;
 use tribunal::event::ProducerFacts;
 use tribunal::ids::{ProducerEpoch, ProducerId, Sequence};
-use tribunal::record::{BatchBuilder, stamp_producer};
+use tribunal::record::stamp_producer;
 use tribunal_wire::messages::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use tribunal_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResponse};
 use tribunal_wire::messages::describe_quorum::{DescribeQuorumRequest, DescribeQuorumResponse};
@@ -19,7 +19,7 @@ use tribunal_wire::messages::incremental_alter_configs::{
 use tribunal_wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic};
 use tribunal_wire::messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
 
-use crate::serve::{Client, Served, log_in, order};
+use crate::serve::{Client, Served, batch, log_in, order};
 
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;
@@ -59,13 +59,6 @@ impl Secured {
     }
 }
 
-fn batch() -> bytes::Bytes {
-    let now = tribunal_serve::now();
-    let mut builder = BatchBuilder::new(now);
-    builder.append(now, None, Some(b"value"), &[]);
-    builder.build()
-}
-
 fn produce(client: &mut Client, topic: &str, records: bytes::Bytes, request: ProduceRequest) -> i16 {
     let partition_data = vec![PartitionProduceData { records: Some(records), ..Default::default() }];
     let topic_data = vec![TopicProduceData { name: topic.to_owned(), partition_data, ..Default::default() }];
@@ -84,7 +77,7 @@ fn an_invalid_request_does_not_reveal_whether_a_topic_exists() {
     let mut shop = cluster.client("shop");
     for topic in ["salaries", "absent"] {
         assert_eq!(produce(&mut shop, topic, bytes::Bytes::new(), with_acks(-1)), TOPIC_AUTHORIZATION_FAILED, "{topic}");
-        assert_eq!(produce(&mut shop, topic, batch(), with_acks(5)), TOPIC_AUTHORIZATION_FAILED, "{topic}");
+        assert_eq!(produce(&mut shop, topic, batch(b"value"), with_acks(5)), TOPIC_AUTHORIZATION_FAILED, "{topic}");
         for timestamp in [-5, -9] {
             let partitions = vec![ListOffsetsPartition { timestamp, ..Default::default() }];
             let topics = vec![ListOffsetsTopic { name: topic.to_owned(), partitions, ..Default::default() }];
@@ -102,12 +95,12 @@ fn only_a_transactional_batch_needs_a_transactional_id() {
     let mut shop = cluster.client("shop");
     shop.leader("orders");
     let producer = ProducerFacts { id: ProducerId(77), epoch: ProducerEpoch(0), base_sequence: Sequence(0) };
-    let transactional = stamp_producer(&batch(), producer, true);
+    let transactional = stamp_producer(&batch(b"value"), producer, true);
     assert_eq!(produce(&mut shop, "orders", transactional, with_acks(-1)), TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
     let foreign = ProduceRequest { transactional_id: Some("secret".to_owned()), ..with_acks(-1) };
-    assert_eq!(produce(&mut shop, "orders", batch(), foreign), 0);
+    assert_eq!(produce(&mut shop, "orders", batch(b"value"), foreign), 0);
     // A sequence number of -1 means that the batch has none.
-    let unnumbered = stamp_producer(&batch(), ProducerFacts { base_sequence: Sequence(u32::MAX), ..producer }, false);
+    let unnumbered = stamp_producer(&batch(b"value"), ProducerFacts { base_sequence: Sequence(u32::MAX), ..producer }, false);
     assert_eq!(produce(&mut shop, "orders", unnumbered, with_acks(-1)), INVALID_RECORD);
 }
 
@@ -176,7 +169,7 @@ fn a_change_to_the_authorizer_is_accepted_and_ignored() {
         let response: IncrementalAlterConfigsResponse = ops.ask(44, 1, 1, &request).expect("it responds");
         assert_eq!(response.responses[0].error_code, 0, "{name}");
     }
-    assert_eq!(produce(&mut ops, "salaries", batch(), with_acks(-1)), TOPIC_AUTHORIZATION_FAILED);
+    assert_eq!(produce(&mut ops, "salaries", batch(b"value"), with_acks(-1)), TOPIC_AUTHORIZATION_FAILED);
 }
 
 #[test]

@@ -5,7 +5,7 @@
 
 use std::io::{BufReader, Read as _, Write as _};
 use std::net::TcpStream;
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
 use tribunal::Trace;
@@ -18,10 +18,12 @@ use tribunal_wire::messages::produce::{PartitionProduceData, ProduceRequest, Pro
 use tribunal_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use tribunal_wire::{Reader, Uuid, Version, Wire};
 
+use crate::files::Directory;
+use crate::process::{Piped, finish, next_line, program};
+
 /// A running `tribunal serve` process, which is killed on drop.
 pub(super) struct Served {
-    child: Child,
-    output: BufReader<ChildStdout>,
+    process: Piped,
     addresses: Vec<String>,
 }
 
@@ -41,53 +43,32 @@ impl Served {
     }
 
     fn spawn(arguments: &[&str]) -> (Self, Option<String>) {
-        let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
-            .args(["serve", "--port", "0"])
-            .args(arguments)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .expect("the binary was built");
-        let mut output = BufReader::new(child.stdout.take().expect("its output is a pipe"));
+        let mut process = Piped::start(program(["serve", "--port", "0"]).args(arguments));
         let is_note = |line: &String| line.starts_with("security: ") || line.starts_with("warning: ");
-        let mut ready = std::iter::repeat_with(|| next_line(&mut output)).find(|line| !is_note(line)).unwrap_or_default();
+        let mut ready = std::iter::repeat_with(|| process.line()).find(|line| !is_note(line)).unwrap_or_default();
         let control = ready.strip_prefix("control: ").map(str::to_owned);
         if control.is_some() {
-            ready = next_line(&mut output);
+            ready = process.line();
         }
         let addresses = ready.strip_prefix("ready: bootstrap.servers=").expect("it says where it listens");
-        (Self { addresses: addresses.split(',').map(str::to_owned).collect(), child, output }, control)
+        (Self { addresses: addresses.split(',').map(str::to_owned).collect(), process }, control)
     }
 
     /// Runs a shell command and returns the first line of its output.
     pub(super) fn command(&mut self, line: &str) -> String {
-        writeln!(self.child.stdin.as_mut().expect("its input is a pipe"), "{line}").expect("it reads");
-        next_line(&mut self.output)
+        writeln!(self.process.child.stdin.as_mut().expect("its input is a pipe"), "{line}").expect("it reads");
+        self.process.line()
     }
 
     /// Quits the shell and waits until the session is saved.
     pub(super) fn stop(&mut self) {
         self.command("quit");
-        assert!(self.child.wait().expect("it ends").success());
+        assert!(self.process.child.wait().expect("it ends").success());
     }
 
     pub(super) fn connect(&self, broker: usize) -> Client {
         Client::connect(&self.addresses[broker])
     }
-}
-
-impl Drop for Served {
-    fn drop(&mut self) {
-        // Ignore errors, because the process may have exited already.
-        drop(self.child.kill());
-        drop(self.child.wait());
-    }
-}
-
-fn next_line(output: &mut impl std::io::BufRead) -> String {
-    let mut line = String::new();
-    output.read_line(&mut line).expect("it prints UTF-8");
-    line.trim_end().to_owned()
 }
 
 pub(super) struct Client {
@@ -183,7 +164,7 @@ impl Client {
 }
 
 /// Builds a batch that contains one record with the given value.
-fn batch(value: &[u8]) -> bytes::Bytes {
+pub(super) fn batch(value: &[u8]) -> bytes::Bytes {
     let now = tribunal_serve::now();
     let mut builder = tribunal::record::BatchBuilder::new(now);
     builder.append(now, None, Some(value), &[]);
@@ -216,7 +197,7 @@ fn a_client_writes_and_reads_and_the_trace_judges_it() {
     let file = std::env::temp_dir().join(format!("tribunal-serve-{}.trace", std::process::id()));
     let saved = served.command(&format!("save {}", file.display()));
     assert!(saved.contains("Saved the session and its external clients"), "{saved}");
-    let checked = Command::new(env!("CARGO_BIN_EXE_tribunal")).arg("check").arg(&file).output().expect("it runs");
+    let checked = program(["check"]).arg(&file).output().expect("it runs");
     drop(std::fs::remove_file(&file));
     let checked = String::from_utf8(checked.stdout).expect("it prints UTF-8");
     assert!(checked.lines().any(|line| line.starts_with("passed ") && line.contains("acks-all-durable")), "{checked}");
@@ -234,9 +215,9 @@ fn a_client_writes_and_reads_and_the_trace_judges_it() {
 
 #[test]
 fn a_session_runs_again_without_its_clients() {
-    let folder = std::env::temp_dir().join(format!("tribunal-session-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).expect("it can be made");
-    let [session, saved, again] = ["a.session", "saved.trace", "again.trace"].map(|name| folder.join(name).display().to_string());
+    let directory = Directory::empty();
+    let [session, saved, again] =
+        ["a.session", "saved.trace", "again.trace"].map(|name| directory.path(name).display().to_string());
     let mut served = Served::start_with(&["--session", &session]);
     served.command("kafka-topics.sh --create --topic orders --replication-factor 3");
     let (topic_id, leader) = served.connect(0).leader("orders");
@@ -257,10 +238,7 @@ fn a_session_runs_again_without_its_clients() {
     let ended = served.command("quit");
     assert!(ended.contains("Replay it with `tribunal replay`"), "{ended}");
 
-    let run = |arguments: &[&str]| {
-        let done = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(arguments).output().expect("it runs");
-        (done.status.code(), String::from_utf8([done.stdout, done.stderr].concat()).expect("it prints UTF-8"))
-    };
+    let run = |arguments: &[&str]| finish(&mut program(arguments));
     let (status, said) = run(&["replay", &session, "--trace", &again]);
     assert!(status == Some(0) && said.starts_with("PASSED: the replay produced the same "), "{said}");
     // The trace was saved before the session ended, so it is a prefix of the replayed trace.
@@ -276,7 +254,6 @@ fn a_session_runs_again_without_its_clients() {
     );
     let (status, said) = run(&["run", &session]);
     assert!(status == Some(2) && said.contains("use `tribunal replay` to rerun a session"), "{said}");
-    drop(std::fs::remove_dir_all(&folder));
 }
 
 #[test]
@@ -299,13 +276,12 @@ fn what_is_not_kafka_is_closed_and_named() {
     let mut socket = TcpStream::connect(&served.addresses[0]).expect("the broker listens");
     socket.write_all(b"GET / HTTP/1.1\r\n\r\n").expect("the broker reads");
     assert_eq!(socket.read(&mut [0; 10]).unwrap_or(0), 0);
-    let note = next_line(&mut served.output);
+    let note = served.process.line();
     assert!(note.contains("sent HTTP"), "{note}");
 
     let port = served.addresses[0].rsplit(':').next().expect("it has a port").to_owned();
     for arguments in [vec!["--port", &port], vec!["--host", "localhost", "--port", &port]] {
-        let second =
-            Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["serve", "--no-prompt"]).args(arguments).output().expect("it runs");
+        let second = program(["serve", "--no-prompt"]).args(arguments).output().expect("it runs");
         let said = String::from_utf8_lossy(&second.stderr).into_owned();
         assert!(second.status.code() == Some(2) && said.contains("cannot be opened"), "{said}");
     }
@@ -320,17 +296,7 @@ pub(super) fn order(control: &str, order: &str) -> serde_json::Value {
 
 #[test]
 fn programs_give_orders_as_json() {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
-        .args(["serve", "--port", "0", "--no-prompt", "--control", "0"])
-        .stdout(Stdio::piped())
-        .spawn()
-        .expect("the binary was built");
-    let mut output = BufReader::new(child.stdout.take().expect("its output is a pipe"));
-    let line = next_line(&mut output);
-    let control = line.strip_prefix("control: ").expect("it says where it takes orders").to_owned();
-    let ready = next_line(&mut output);
-    let served = Served { child, output, addresses: vec![ready] };
-    assert!(served.addresses[0].starts_with("ready: "), "{}", served.addresses[0]);
+    let (_served, control) = Served::with_control(&["--no-prompt"]);
     assert_eq!(order(&control, r#"{"command": "crash b1"}"#)["ok"], true);
     let status = order(&control, r#"{"command": "status"}"#);
     assert!(status["text"].as_str().is_some_and(|text| text.contains("b1") && text.contains("down")), "{status}");
@@ -353,8 +319,8 @@ fn programs_give_orders_as_json() {
 #[test]
 fn a_line_that_is_no_text_is_refused_and_the_next_one_works() {
     let mut served = Served::start();
-    served.child.stdin.as_mut().expect("its input is a pipe").write_all(b"produce t M\xfcller\n").expect("it reads");
-    assert!(next_line(&mut served.output).contains("not UTF-8"));
+    served.process.child.stdin.as_mut().expect("its input is a pipe").write_all(b"produce t M\xfcller\n").expect("it reads");
+    assert!(served.process.line().contains("not UTF-8"));
     let crashed = served.command("crash b1");
     assert!(crashed.contains("b1: down"), "{crashed}");
 }
@@ -362,15 +328,7 @@ fn a_line_that_is_no_text_is_refused_and_the_next_one_works() {
 /// A control command responds only after it completes, so that a script can perform a rolling restart.
 #[test]
 fn an_order_is_answered_when_it_is_done() {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
-        .args(["serve", "--port", "0", "--no-prompt", "--control", "0"])
-        .stdout(Stdio::piped())
-        .spawn()
-        .expect("the binary was built");
-    let mut output = BufReader::new(child.stdout.take().expect("its output is a pipe"));
-    let control = next_line(&mut output).replace("control: ", "");
-    let ready = next_line(&mut output);
-    let _served = Served { child, output, addresses: vec![ready] };
+    let (_served, control) = Served::with_control(&["--no-prompt"]);
     let state = |server: &str| {
         let status = order(&control, r#"{"command": "status"}"#)["text"].as_str().expect("it has a text").to_owned();
         status.lines().find_map(|line| line.strip_prefix(server)).map(|state| state.trim().to_owned()).expect("it is listed")
@@ -391,17 +349,10 @@ fn an_order_is_answered_when_it_is_done() {
 /// The server reports unsupported requests, because a client's error message rarely shows that the broker is at fault.
 #[test]
 fn a_request_that_is_not_served_is_named_with_its_client() {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
-        .args(["serve", "--port", "0", "--no-prompt"])
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .expect("the binary was built");
-    let mut output = BufReader::new(child.stdout.take().expect("its output is a pipe"));
-    let mut errors = BufReader::new(child.stderr.take().expect("its errors are a pipe"));
-    let ready = next_line(&mut output);
+    let mut served = Piped::start(program(["serve", "--port", "0", "--no-prompt"]).stderr(Stdio::piped()));
+    let ready = served.line();
+    let mut errors = served.errors();
     let address = ready.split(['=', ',']).nth(1).expect("it says where it listens").to_owned();
-    let _served = Served { child, output, addresses: Vec::new() };
     for (key, name) in [(49, "AlterClientQuotas"), (49, ""), (64, "UnregisterBroker")] {
         let mut client = Client::connect(&address);
         client.send(key, Version { number: 0, is_flexible: false }, &0_i32);
@@ -441,18 +392,10 @@ fn keys_of_a_scenario_without_an_effect_are_named() {
     let scenario = "name = \"keys\"\nduration = \"10s\"\n[cluster]\nbrokers = 1\n\
          config = { \"num.io.threads\" = 3, \"max.connections.per.ip\" = 9, \"log.retention.ms\" = 60000 }\n\
          [[topics]]\nname = \"orders\"\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = { \"compression.type\" = \"gzip\" }\n";
-    let file = std::env::temp_dir().join(format!("tribunal-serve-keys-{}.toml", std::process::id()));
-    std::fs::write(&file, scenario).expect("the folder for temporary files can be written to");
-    let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
-        .args(["serve", &file.display().to_string(), "--port", "0", "--no-prompt"])
-        .stdout(Stdio::piped())
-        .spawn()
-        .expect("the binary was built");
-    let mut output = BufReader::new(child.stdout.take().expect("its output is a pipe"));
-    let lines: Vec<String> =
-        std::iter::repeat_with(|| next_line(&mut output)).take_while(|line| !line.starts_with("ready:")).collect();
-    let _served = Served { child, output, addresses: Vec::new() };
-    std::fs::remove_file(&file).expect("it is there");
+    let directory = Directory::empty();
+    directory.write("keys.toml", scenario);
+    let mut process = Piped::start(program(["serve", "keys.toml", "--port", "0", "--no-prompt"]).current_dir(&directory.0));
+    let lines: Vec<String> = std::iter::repeat_with(|| process.line()).take_while(|line| !line.starts_with("ready:")).collect();
     let warnings: Vec<&String> = lines.iter().filter(|line| line.starts_with("warning:")).collect();
     assert_eq!(warnings, ["warning: this Kafka setting has no effect in the simulator: num.io.threads"], "{lines:?}");
 }
@@ -481,7 +424,7 @@ fn only_a_user_with_its_password_is_served_and_the_session_has_no_password() {
     served.stop();
     let saved = std::fs::read(&session).expect("it has saved the session");
     assert!(!saved.windows(password.len()).any(|bytes| bytes == password.as_bytes()));
-    let replayed = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["replay", &session]).output().expect("it runs");
+    let replayed = program(["replay", &session]).output().expect("it runs");
     assert!(replayed.status.success(), "{replayed:?}");
 }
 

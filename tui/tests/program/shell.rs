@@ -1,20 +1,11 @@
 //! Tests `tribunal shell` with commands from a pipe, including its output and its recovery from errors.
 
-use std::io::Write as _;
-use std::process::{Command, Stdio};
+use crate::process::{feed, finish, program, stdout};
 
 /// Runs `lines` in the shell, checks the exit status and returns the output.
 fn shell(arguments: &[&str], lines: &str) -> String {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
-        .arg("shell")
-        .args(arguments)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .expect("the binary was built");
-    child.stdin.take().expect("its input is a pipe").write_all(lines.as_bytes()).expect("it reads");
-    let output = child.wait_with_output().expect("it ends");
-    let printed = String::from_utf8(output.stdout).expect("it prints UTF-8");
+    let output = feed(program(["shell"]).args(arguments), lines);
+    let printed = stdout(&output);
     let has_failed = printed.contains("ERROR ") || printed.contains("\terror: ");
     assert_eq!(output.status.code(), Some(i32::from(has_failed)), "its status says whether all lines succeeded: {printed}");
     printed
@@ -202,7 +193,7 @@ fn a_saved_session_runs_as_a_scenario_and_shows_its_story() {
     );
     let printed = shell(&["--seed", "0x2a"], &lines);
     assert!(printed.contains("Saved the session"), "{printed}");
-    let run = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["run", &name, "--long"]).output().expect("the binary was built");
+    let run = program(["run", &name, "--long"]).output().expect("the binary was built");
     let text = String::from_utf8_lossy(&run.stdout).into_owned() + &String::from_utf8_lossy(&run.stderr);
     assert!(run.status.success(), "{text}");
     assert!(text.contains("seed 0x2a") && text.contains("crash leader(payments-0)"), "{text}");
@@ -223,7 +214,7 @@ fn save_notes_the_checks_that_a_session_violates() {
         1,
         "it does when the power has failed: {printed}"
     );
-    let run = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["run", &name]).output().expect("the binary was built");
+    let run = program(["run", &name]).output().expect("the binary was built");
     assert_eq!(run.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&run.stdout).contains("\nFAILED: "));
 }
@@ -449,13 +440,7 @@ fn the_records_of_a_deleted_topic_are_not_called_lost() {
     let file = std::path::PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("shell-deleted.toml");
     let name = file.display().to_string();
     shell(&[], &format!("topics create t\nproduce t a\nproduce t b\ntopics delete t\nwait 1s\nsave {name}\n"));
-    let watch = |step: &str| {
-        let output = Command::new(env!("CARGO_BIN_EXE_tribunal"))
-            .args(["watch", &name, "--view", "logs", "--snapshot", "160x40", "--at", step])
-            .output();
-        let output = output.expect("the binary was built");
-        String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
-    };
+    let watch = |step: &str| finish(&mut program(["watch", &name, "--view", "logs", "--snapshot", "160x40", "--at", step])).1;
     let end = watch("999s");
     assert!(end.contains("2 acknowledged records were deleted with their topics"), "{end}");
     assert!(!end.contains("no longer in any log"), "{end}");
@@ -530,8 +515,7 @@ fn a_saved_session_repeats_its_transactions() {
     let file = std::path::PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("shell-transactions.toml");
     let printed = shell(&[], &format!("{TRANSACTIONS}save {}\n", file.display()));
     assert!(printed.contains("Saved the session"), "{printed}");
-    let run =
-        Command::new(env!("CARGO_BIN_EXE_tribunal")).arg("run").arg(&file).arg("--all").output().expect("the binary was built");
+    let run = program(["run"]).arg(&file).arg("--all").output().expect("the binary was built");
     let text = String::from_utf8_lossy(&run.stdout);
     assert!(run.status.success(), "{text}");
     for changed in ["moves transaction shop to CompleteCommit", "moves transaction shop to CompleteAbort"] {

@@ -2,24 +2,16 @@
 //! per line.
 
 use std::fs;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
+use crate::process::{feed, program, stdout};
+
 /// Runs a script. Returns the output and the exit status.
 fn shell(script: &str, folder: &Path) -> (String, Option<i32>) {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
-        .arg("shell")
-        .current_dir(folder)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .expect("the binary was built");
-    child.stdin.take().expect("its input is a pipe").write_all(script.as_bytes()).expect("it reads");
-    let output = child.wait_with_output().expect("it ends");
-    (String::from_utf8(output.stdout).expect("it prints UTF-8"), output.status.code())
+    let output = feed(program(["shell"]).current_dir(folder), script);
+    (stdout(&output), output.status.code())
 }
 
 /// Returns the lines of an output without the shell's notes and without values that vary between runs. The lines are sorted because

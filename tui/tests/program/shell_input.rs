@@ -1,22 +1,11 @@
 //! Tests `tribunal shell` with unusual input: text that is not a command, invalid UTF-8, and slightly wrong names and numbers.
 
-use std::io::Write as _;
-use std::process::{Command, Stdio};
+use crate::process::{feed, printed, program};
 
 /// Runs the shell with `input` on its standard input. Returns the output and the exit status.
 fn shell(input: &[u8]) -> (String, Option<i32>) {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
-        .arg("shell")
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .expect("the binary was built");
-    // The write can fail, because the program may exit before it has read all of its input.
-    let _ = child.stdin.take().expect("its input is a pipe").write_all(input);
-    let output = child.wait_with_output().expect("it ends");
-    let printed = String::from_utf8(output.stdout).expect("it prints UTF-8");
-    (printed + &String::from_utf8_lossy(&output.stderr), output.status.code())
+    let output = feed(&mut program(["shell"]), input);
+    (printed(&output), output.status.code())
 }
 
 #[test]
@@ -162,7 +151,7 @@ fn a_large_record_is_stored_and_saved_or_rejected_for_its_size() {
     let (printed, status) = shell(lines.as_bytes());
     assert!(status == Some(1) && printed.contains("\nERROR MESSAGE_TOO_LARGE: "), "{}", printed.len());
     assert!(printed.contains(&format!("t-0 @0  {key}: {value}\nc1 read 1 record")), "{}", printed.len());
-    let run = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["run", &name]).output().expect("the binary was built");
+    let run = program(["run", &name]).output().expect("the binary was built");
     assert!(run.status.success(), "{}", String::from_utf8_lossy(&run.stderr));
 }
 

@@ -2,8 +2,6 @@
 
 #![allow(clippy::indexing_slicing, clippy::disallowed_methods, reason = "a test may panic, and waits for a program")]
 
-use std::io::{BufRead as _, BufReader, Read as _};
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -12,6 +10,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tribunal_wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 
+use crate::process::{Piped, program};
 use crate::secured::file_contains;
 use crate::serve::{Client, Served};
 
@@ -109,7 +108,7 @@ fn tokens_are_validated_as_in_kafka() {
     served.stop();
     let session = folder.path().join("session");
     assert!(!file_contains(&session, &issued) && !file_contains(&session, &valid));
-    let replayed = Command::new(env!("CARGO_BIN_EXE_tribunal")).arg("replay").arg(&session).output().expect("it runs");
+    let replayed = program(["replay"]).arg(&session).output().expect("it runs");
     assert!(replayed.status.success() && String::from_utf8_lossy(&replayed.stdout).contains("the same"), "{replayed:?}");
 }
 
@@ -143,21 +142,14 @@ fn a_broker_whose_clock_is_ahead_rejects_a_valid_token() {
 fn test_with_outage(application: impl FnOnce(&str, &str)) -> String {
     let outage = r#"faults = [{ after = "1 records in orders", token-outage = "shop", heal = "never" }]"#;
     let (_folder, file) = scenario("", r#"token-lifetime = "3s""#, outage);
-    let mut child = Command::new(env!("CARGO_BIN_EXE_tribunal"))
-        .args(["test", &file, "--user", "shop", "--count", "orders=2", "--", "sh", "-c"])
-        .arg("echo $KAFKA_SASL_MECHANISM $KAFKA_BOOTSTRAP_SERVERS $KAFKA_TOKEN_FILE; cat")
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .expect("the binary was built");
-    let (mut output, mut text) = (BufReader::new(child.stdout.take().expect("its output is a pipe")), String::new());
-    output.read_line(&mut text).expect("it prints UTF-8");
-    let variables: Vec<&str> = text.trim().splitn(3, ' ').collect();
+    let mut command = program(["test", &file, "--user", "shop", "--count", "orders=2", "--", "sh", "-c"]);
+    let mut test = Piped::start(command.arg("echo $KAFKA_SASL_MECHANISM $KAFKA_BOOTSTRAP_SERVERS $KAFKA_TOKEN_FILE; cat"));
+    let text = test.line();
+    let variables: Vec<&str> = text.splitn(3, ' ').collect();
     assert_eq!(variables[0], "OAUTHBEARER");
     application(variables[1], variables[2]);
-    drop(child.stdin.take());
-    output.read_to_string(&mut text).expect("it prints UTF-8");
-    assert_eq!(child.wait().expect("it ends").code(), Some(1), "{text}");
+    let (status, text) = test.end();
+    assert_eq!(status, Some(1), "{text}");
     text.lines().last().unwrap_or_default().to_owned()
 }
 

@@ -2,10 +2,7 @@
 
 #![allow(clippy::indexing_slicing, clippy::disallowed_methods, reason = "a test may panic, and waits for a program")]
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::TcpStream;
-use std::path::PathBuf;
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::{Value, json};
 use tribunal::Trace;
@@ -13,69 +10,49 @@ use tribunal::event::{ClientFact, Fact, FaultFact};
 use tribunal::time::Instant;
 
 use super::serve::Client;
+use crate::files::Directory;
+use crate::process::{Piped, program};
 
 /// The program, running in a directory that contains `west.toml` and `east.toml`. On drop, the process is killed and the directory
 /// is removed.
 struct Two {
-    folder: PathBuf,
-    child: Child,
-    output: BufReader<ChildStdout>,
+    process: Piped,
+    folder: Directory,
 }
 
 impl Two {
     /// Starts the program. The lines in `west` are appended to `west.toml`.
     fn start(west: &str, arguments: &[&str]) -> Self {
-        let folder = std::env::temp_dir().join(format!("tribunal-two-{}-{:?}", std::process::id(), std::thread::current().id()));
-        std::fs::create_dir_all(&folder).expect("a folder for this test");
+        let folder = Directory::empty();
         for (name, more) in [("west", west), ("east", "")] {
             let head = "duration = \"1h\"\nprofile = \"kafka\"\ncluster = { brokers = 2 }\ntopics = [{ name = \"orders\" }]";
-            std::fs::write(folder.join(format!("{name}.toml")), format!("name = \"{name}\"\n{head}\n{more}")).expect("it is ours");
+            folder.write(&format!("{name}.toml"), format!("name = \"{name}\"\n{head}\n{more}"));
         }
-        let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-        program.args(arguments).current_dir(&folder).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = program.spawn().expect("the binary was built");
-        Self { output: BufReader::new(child.stdout.take().expect("its output is a pipe")), folder, child }
+        Self { process: Piped::start(program(arguments).current_dir(&folder.0).stderr(Stdio::piped())), folder }
     }
 
     /// Reads the next line, which must start with `beginning`, and returns the rest of the line.
     fn line(&mut self, beginning: &str) -> String {
-        let mut line = String::new();
-        self.output.read_line(&mut line).expect("it prints UTF-8");
-        line.trim_end().strip_prefix(beginning).unwrap_or_else(|| panic!("`{line}` is no `{beginning}`")).to_owned()
+        let line = self.process.line();
+        line.strip_prefix(beginning).unwrap_or_else(|| panic!("`{line}` is no `{beginning}`")).to_owned()
     }
 
     /// Closes the program's input, and returns its exit status and its remaining output.
     fn end(&mut self) -> (Option<i32>, String) {
-        drop(self.child.stdin.take());
-        let mut said = String::new();
-        self.output.read_to_string(&mut said).expect("it prints UTF-8");
-        self.child.stderr.as_mut().expect("its errors are a pipe").read_to_string(&mut said).expect("it prints UTF-8");
-        (self.child.wait().expect("it ends").code(), said)
+        let (status, said) = self.process.end();
+        (status, said + &std::io::read_to_string(self.process.errors()).expect("the errors are UTF-8"))
     }
 
     /// Returns the times of the matching events in a saved trace.
     fn times(&self, file: &str, is_meant: fn(&Fact) -> bool) -> Vec<Instant> {
-        let trace = Trace::read(&self.folder.join(file)).expect("it is a trace");
+        let trace = Trace::read(&self.folder.path(file)).expect("it is a trace");
         trace.events.iter().filter(|event| is_meant(&event.fact)).map(|event| event.at).collect()
-    }
-}
-
-impl Drop for Two {
-    fn drop(&mut self) {
-        // Ignore errors, because the process may have exited already.
-        drop(self.child.kill());
-        drop(self.child.wait());
-        drop(std::fs::remove_dir_all(&self.folder));
     }
 }
 
 /// Sends a control command. Returns whether the command succeeded, and the text of the response.
 fn order(control: &str, order: &Value) -> (bool, String) {
-    let mut socket = TcpStream::connect(control).expect("it listens");
-    writeln!(socket, "{order}").expect("it reads");
-    let mut line = String::new();
-    BufReader::new(socket).read_line(&mut line).expect("it answers");
-    let answer: Value = serde_json::from_str(&line).expect("it is JSON");
+    let answer = crate::serve::order(control, &order.to_string());
     (answer["ok"] == true, answer["text"].as_str().expect("it has a text").to_owned())
 }
 
@@ -145,8 +122,7 @@ fn two_clusters_have_one_prompt_and_a_line_that_can_be_cut() {
     let sent = two.times("run-east.trace", |fact| matches!(fact, Fact::Client(ClientFact::SendInvoked { .. })));
     assert!(two.times("run-east.trace", is_acknowledgement)[0].since(sent[0]).as_millis() >= 100);
     for session in ["run-west.session", "run-east.session"] {
-        let replayed =
-            Command::new(env!("CARGO_BIN_EXE_tribunal")).arg("replay").arg(two.folder.join(session)).output().expect("it runs");
+        let replayed = program(["replay"]).arg(two.folder.path(session)).output().expect("it runs");
         assert!(replayed.status.success(), "{replayed:?}");
     }
 }

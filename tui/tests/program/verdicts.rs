@@ -5,27 +5,19 @@
 mod application;
 mod reports;
 
-use std::io::{BufRead as _, BufReader};
+use std::io::BufReader;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
 use serde_json::Value;
 use tribunal::{Scenario, Verdict};
 use tribunal_tests::verdict_rules::{Clients, Rule, rules_for};
 use tribunal_tui::learn::{Exercise, StudentAnswer, grade};
 
-fn command(folder: &Path, arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-    command.args(arguments).current_dir(folder);
-    command
-}
+use crate::process::{next_line, program, stdout};
 
 fn tribunal(folder: &Path, arguments: &[&str]) -> Output {
-    command(folder, arguments).output().expect("the binary was built")
-}
-
-fn stdout(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stdout).into_owned()
+    program(arguments).current_dir(folder).output().expect("the binary was built")
 }
 
 /// Creates a directory that contains the scenario as `test.toml`.
@@ -104,13 +96,13 @@ fn the_grader_applies_every_rule() {
 fn test_application(folder: &Path, rule: &Rule) -> Output {
     // The command prints the bootstrap addresses and exits when its input is closed.
     let arguments = ["test", "test.toml", "--json", "--session", "s", "--", "sh", "-c", "echo $KAFKA_BOOTSTRAP_SERVERS; cat"];
-    let mut child = command(folder, &arguments);
+    let mut child = program(arguments);
+    child.current_dir(folder);
     let mut child =
         child.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the binary was built");
-    let mut addresses = String::new();
-    BufReader::new(child.stderr.as_mut().expect("standard error is a pipe")).read_line(&mut addresses).expect("it prints UTF-8");
+    let addresses = next_line(&mut BufReader::new(child.stderr.as_mut().expect("standard error is a pipe")));
     assert!(addresses.starts_with("127.0.0.1:"), "{}: {addresses}", rule.name);
-    application::run(rule, addresses.trim());
+    application::run(rule, &addresses);
     child.wait_with_output().expect("the test ends")
 }
 

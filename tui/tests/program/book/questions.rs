@@ -4,13 +4,14 @@
 //! A shell session is a block of commands followed by a block below `<!-- shell output -->`. `UPDATE_BOOK=1` regenerates it.
 
 use std::fs;
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, Write as _};
 use std::net::TcpListener;
 use std::process::{Command, Stdio};
 
 use tribunal_wire::messages::metadata::{MetadataRequest, MetadataResponse};
 
 use super::{book, compare, links, report, root, text, tidy, tribunal, words};
+use crate::process::{Piped, program};
 use crate::serve::Client;
 
 const PAGES: [&str; 2] = ["questions.md", "error-messages.md"];
@@ -151,17 +152,10 @@ fn advertised(command: &str) -> String {
     // three ports first, `serve` exits and the test tries other ports.
     for _ in 0..20 {
         let free = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr()).expect("a port is free");
-        let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-        program.args(words(&command.replace("--port 9092", &format!("--port {}", free.port()))));
-        let mut child = program.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the binary was built");
-        let mut output = BufReader::new(child.stdout.take().expect("the output is a pipe")).lines();
-        let is_ready = output.any(|line| line.is_ok_and(|line| line.starts_with("ready: ")));
+        let mut served = Piped::start(&mut program(words(&command.replace("--port 9092", &format!("--port {}", free.port())))));
+        let is_ready = (&mut served.output).lines().any(|line| line.is_ok_and(|line| line.starts_with("ready: ")));
         let metadata = || Client::connect(&free.to_string()).ask::<MetadataResponse>(3, 12, 9, &MetadataRequest::default());
-        let response = is_ready.then(metadata);
-        // Ignore errors, because the process may have exited already.
-        drop(child.kill());
-        drop(child.wait());
-        if let Some(response) = response {
+        if let Some(response) = is_ready.then(metadata) {
             let mut brokers = response.expect("the broker responds").brokers;
             brokers.sort_by_key(|broker| broker.port);
             return brokers.iter().map(|broker| format!("advertised {}:{}\n", broker.host, broker.port)).collect();

@@ -6,6 +6,8 @@ use std::process::Command;
 use tribunal::check::CLAIMS;
 
 use super::{book, code_spans, compare, files_below, links, report, root, text};
+use crate::files::Directory;
+use crate::process::program;
 
 #[test]
 fn the_page_of_checks_has_every_claim() {
@@ -76,11 +78,10 @@ fn the_index_of_the_museum_has_every_exhibit() {
 
 #[test]
 fn the_files_that_commands_name_are_there_without_the_repository() {
-    let folder = std::env::temp_dir().join(format!("tribunal-book-files-{}", std::process::id()));
-    fs::create_dir_all(&folder).expect("an empty folder");
+    let directory = Directory::empty();
+    let folder = directory.0.path();
     let run = |command: &str| {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-        let output = program.args(command.split(' ')).current_dir(&folder).output().expect("it was built");
+        let output = program(command.split(' ')).current_dir(folder).output().expect("the program starts");
         assert!(matches!(output.status.code(), Some(0 | 1)), "{command}: {}", String::from_utf8_lossy(&output.stderr));
         text(&output)
     };
@@ -98,7 +99,6 @@ fn the_files_that_commands_name_are_there_without_the_repository() {
     fs::write(&shop, "mine").expect("a reader may change it");
     assert!(run("book --files .").contains(": 0 written"));
     assert_eq!(fs::read_to_string(&shop).expect("it is there"), "mine");
-    fs::remove_dir_all(&folder).expect("the folder of this test");
 }
 
 #[test]
