@@ -214,8 +214,7 @@ mod tests {
 
     fn narrated(text: &str, answers: &[u8]) -> (Score, String) {
         let scenario = Scenario::read(text, "told.toml").unwrap_or_else(|mistake| panic!("{mistake}"));
-        let outcome = tribunal::run(&scenario, scenario.seed);
-        let recording = Recording::of_run(outcome.trace.expect("it was kept"), scenario, None);
+        let recording = crate::screen::tests::record(scenario);
         let mut out = Vec::new();
         let score = narrate(&recording, answers, &mut out, true).expect("writing to a Vec cannot fail");
         (score, String::from_utf8(out).expect("it is text"))

@@ -10,9 +10,9 @@ use tribunal::{Scenario, Step};
 
 use super::words::width;
 use super::{FlowFrame, FlowOptions, Item, Marker, RecordState, Shape, StepKind};
-use crate::export::Format;
 use crate::screen::result::Judgement;
-use crate::screen::{Look, Model, Recording, ScreenMessage, ViewKind, snapshot, update};
+use crate::screen::tests::text;
+use crate::screen::{Model, Recording, ScreenMessage, ViewKind, update};
 
 /// The sizes of the diagram in terminals of 80x24 and 140x45, and in the four forms of the animation.
 const SIZES: [(i32, i32); 6] = [(80, 16), (132, 34), (84, 22), (96, 19), (66, 20), (52, 26)];
@@ -50,10 +50,6 @@ fn screen(lesson: &str, words: &str) -> String {
     let (model, _) =
         walk(&RUNS[lesson]).find(|(_, caption)| caption.contains(words)).unwrap_or_else(|| panic!("{lesson}: {words}"));
     text(&model, (80, 24))
-}
-
-fn text(model: &Model, size: (u16, u16)) -> String {
-    snapshot(model, size.into(), Format::Text, Look::default())
 }
 
 /// Returns the words of the first row that contains `of`, without the arrows.

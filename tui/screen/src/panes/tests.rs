@@ -64,7 +64,7 @@ fn text(model: &Model) -> String {
 }
 
 /// Returns the first row that contains the given text.
-fn row<'a>(shown: &'a str, of: &str) -> &'a str {
+pub(super) fn row<'a>(shown: &'a str, of: &str) -> &'a str {
     shown.lines().find(|line| line.contains(of)).unwrap_or_else(|| panic!("no row of {of}:\n{shown}"))
 }
 

@@ -69,21 +69,16 @@ fn apply(model: &mut Model, target: ClickTarget) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
-    use tribunal::Scenario;
 
     use super::*;
     use crate::export::Format;
-    use crate::screen::{Look, Recording, snapshot};
+    use crate::screen::{Look, snapshot};
 
     const AREA: Rect = Rect { x: 0, y: 0, width: 120, height: 40 };
 
     /// Returns the model of the run that loses an acknowledged record, positioned at the leader's crash.
     fn lost_ack() -> Model {
-        let scenario = Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
-        let outcome = tribunal::run(&scenario, scenario.seed);
-        let mut model = Model::new(Arc::new(Recording::of_run(outcome.trace.expect("it was kept"), scenario, None)));
+        let mut model = crate::screen::walk_tests::lost_ack();
         let crash = last(&model, "ProcessCrashed");
         model.move_to(crash);
         model

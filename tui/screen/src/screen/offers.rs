@@ -88,10 +88,9 @@ pub fn fitting(mut offers: Vec<Offer>, columns: usize) -> Vec<Offer> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
 
     use super::*;
-    use crate::screen::{Recording, ScreenMessage, update};
+    use crate::screen::{ScreenMessage, update};
 
     #[test]
     fn every_row_names_a_key_of_the_table() {
@@ -104,10 +103,7 @@ mod tests {
 
     #[test]
     fn the_footer_offers_what_the_situation_allows_and_fits() {
-        let scenario = tribunal::Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
-        let outcome = tribunal::run(&scenario, scenario.seed);
-        let recording = Recording::of_run(outcome.trace.expect("it was kept"), scenario, None);
-        let mut model = Model::new(Arc::new(recording));
+        let mut model = crate::screen::walk_tests::lost_ack();
         let words = |model: &Model| fitting(offers(model), 78).iter().map(|offer| offer.word).collect::<Vec<_>>();
         assert!(words(&model).contains(&"next problem") && !words(&model).contains(&"undo"), "{:?}", words(&model));
         update(&mut model, ScreenMessage::TryFault);

@@ -43,6 +43,11 @@ fn recording() -> Arc<Recording> {
     Arc::new(Recording::new(trace, &[], findings))
 }
 
+/// Runs a scenario with its own seed.
+pub(crate) fn record(scenario: tribunal::Scenario) -> Recording {
+    Recording::of_run(tribunal::run(&scenario, scenario.seed).trace.expect("the trace is kept"), scenario, None)
+}
+
 /// Returns an empty trace.
 fn nothing() -> Trace {
     Recorder::new(true).into_trace()
@@ -60,7 +65,7 @@ fn crash() -> Model {
     at(|event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })))
 }
 
-fn text(model: &Model, size: (u16, u16)) -> String {
+pub(crate) fn text(model: &Model, size: (u16, u16)) -> String {
     snapshot(model, size.into(), Format::Text, Look::default())
 }
 

@@ -98,12 +98,10 @@ mod tests {
     use tribunal::Scenario;
 
     use super::*;
-    use crate::screen::Recording;
 
     fn words(text: &str) -> Vec<String> {
         let scenario = Scenario::read(text, "trouble.toml").unwrap_or_else(|mistake| panic!("{mistake}"));
-        let outcome = tribunal::run(&scenario, scenario.seed);
-        let recording = Recording::of_run(outcome.trace.expect("it was kept"), scenario, None);
+        let recording = crate::screen::tests::record(scenario);
         let event = |step: &Step| recording.trace.event(*step).expect("a step of the run");
         recording.troubles.iter().map(|step| event(step).text(&recording.names, recording.events()).words).collect()
     }

@@ -15,9 +15,7 @@ use super::{Format, Look, Model, Recording, ScreenMessage, ViewKind, frame, snap
 /// Returns the model of the lesson in which an acknowledged record is lost.
 pub(super) fn lost_ack() -> Model {
     let scenario = Scenario::embedded("06-lost-ack").expect("a story of the program").expect("a good scenario");
-    let outcome = tribunal::run(&scenario, scenario.seed);
-    let trace = outcome.trace.expect("a run keeps its trace");
-    Model::new(Arc::new(Recording::of_run(trace, scenario, None)))
+    Model::new(Arc::new(super::tests::record(scenario)))
 }
 
 pub(super) fn text(model: &Model) -> String {

@@ -8,6 +8,7 @@ use tribunal::ids::{BrokerId, TopicPartition};
 use tribunal_tests::traces;
 
 use crate::export::Format;
+use crate::screen::tests::text;
 use crate::screen::theme::{Colours, Look};
 use crate::screen::{Model, Recording, ScreenMessage, ViewKind, frame, snapshot, update};
 
@@ -35,10 +36,6 @@ fn offline() -> Model {
 
 fn moving() -> Model {
     at(|event| matches!(&event.fact, Fact::Replica(ReplicaFact::IsrProposed { isr, .. }) if isr.contains(BrokerId(4))))
-}
-
-fn text(model: &Model, size: (u16, u16)) -> String {
-    snapshot(model, size.into(), Format::Text, Look::default())
 }
 
 #[test]

@@ -8,6 +8,8 @@ use tribunal::ids::Offset;
 use tribunal_tests::traces;
 
 use crate::export::Format;
+use crate::panes::tests::row;
+use crate::screen::tests::text;
 use crate::screen::theme::{Colours, Look};
 use crate::screen::{Model, Recording, ScreenMessage, ViewKind, frame, snapshot, update};
 
@@ -40,14 +42,6 @@ fn two_owners() -> Model {
 /// Returns the model at the end of the run, where c1 has crashed but is still a group member.
 fn end() -> Model {
     at(|event| matches!(event.fact, Fact::World(WorldFact::RunEnded { .. })))
-}
-
-fn text(model: &Model, size: (u16, u16)) -> String {
-    snapshot(model, size.into(), Format::Text, Look::default())
-}
-
-fn row<'a>(shown: &'a str, of: &str) -> &'a str {
-    shown.lines().find(|line| line.contains(of)).unwrap_or_else(|| panic!("no row of {of}:\n{shown}"))
 }
 
 /// Returns a partition's row in the ownership chart.

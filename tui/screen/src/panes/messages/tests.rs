@@ -14,6 +14,7 @@ use tribunal_tests::traces;
 use super::diagram::{Diagram, DiagramRow, DiagramWindow, ProcessLane, RowContent};
 use super::index::MessageIndex;
 use crate::export::Format;
+use crate::screen::tests::text;
 use crate::screen::theme::{Colours, Look};
 use crate::screen::{Model, Recording, ScreenMessage, ViewKind, snapshot, update};
 
@@ -32,10 +33,6 @@ fn crash() -> Model {
     let mut model = model(traces::LOST_RECORD.clone());
     model.move_to(traces::first(&traces::LOST_RECORD.events, is_crash).step);
     model
-}
-
-fn text(model: &Model, size: (u16, u16)) -> String {
-    snapshot(model, size.into(), Format::Text, Look::default())
 }
 
 #[test]

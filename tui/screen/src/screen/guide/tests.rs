@@ -9,14 +9,10 @@ use super::*;
 use crate::export::Format;
 use crate::screen::keys::{KeyCode, PressedKey};
 use crate::screen::model::ViewKind;
+use crate::screen::tests::text;
 use crate::screen::theme::Colours;
+use crate::screen::walk_tests::lost_ack;
 use crate::screen::{Look, frame, keys, snapshot, update};
-
-fn recording() -> Arc<Recording> {
-    let scenario = Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
-    let outcome = tribunal::run(&scenario, scenario.seed);
-    Arc::new(Recording::of_run(outcome.trace.expect("it was kept"), scenario, None))
-}
 
 fn press(model: &mut Model, pressed: &[PressedKey]) {
     for key in pressed {
@@ -30,13 +26,9 @@ fn letters(text: &str) -> Vec<PressedKey> {
     text.chars().map(PressedKey::Char).collect()
 }
 
-fn text(model: &Model, size: (u16, u16)) -> String {
-    snapshot(model, size.into(), Format::Text, Look::default())
-}
-
 /// Returns the model at the first question.
 fn at_question() -> Model {
-    let mut model = Model::new(recording());
+    let mut model = lost_ack();
     model.move_to_opening();
     press(&mut model, &letters("nn"));
     assert_eq!(model.overlay, ScreenOverlay::Question);
@@ -65,7 +57,7 @@ fn a_question_hides_the_future_and_its_answer_names_the_steps() {
 fn nothing_on_the_screen_tells_what_comes_after_a_question() {
     let mut model = at_question();
     let question_step = model.cursor();
-    let whole = recording();
+    let whole = lost_ack().recording;
     assert!(question_step < whole.last());
     for shows in ViewKind::ALL {
         model.shows = shows;
@@ -181,7 +173,7 @@ proptest! {
             .into_iter()
             .chain(letters("nnnnNabc1G g?v]"))
             .collect();
-        let mut model = Model::new(recording());
+        let mut model = lost_ack();
         for (key, width, height) in pressed {
             press(&mut model, &[codes[key]]);
             let _ = frame(&model, Rect::new(0, 0, width, height));
