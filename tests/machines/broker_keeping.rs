@@ -9,11 +9,12 @@ use tribunal::event::{Acks, Fact, LogFact};
 use tribunal::ids::{BrokerId, PartitionIndex, ProcessId, TopicId, TopicPartition};
 use tribunal::protocol::{
     ConfigChange, ConfigResource, CreateTopicsRequest, DeleteRecordsRequest, IncrementalAlterConfigsRequest, NamedPartition,
-    NewTopic, ProducePartition, ProduceRequest, Response,
+    NewTopic, Response,
 };
 use tribunal::record::BatchBuilder;
 use tribunal::time::{Duration, Timestamp};
 use tribunal_tests::Cluster;
+use tribunal_tests::fixtures::produce_request;
 
 const B1: ProcessId = ProcessId::Broker(BrokerId(1));
 const COMPACTED: [(&str, &str); 1] = [("cleanup.policy", "compact")];
@@ -53,17 +54,7 @@ fn append(cluster: &mut Cluster, partition: TopicPartition, (batches, records): 
         for _ in 0..records {
             builder.append(Timestamp::RUN_START, Some(b"key"), Some(&value), &[]);
         }
-        let partitions = vec![ProducePartition { partition, batch: builder.build() }];
-        cluster.ask(
-            B1,
-            ProduceRequest {
-                transactional_id: None,
-                adds_own_partitions: false,
-                acks: Acks::All,
-                timeout: millis(3_000),
-                partitions,
-            },
-        );
+        cluster.ask(B1, produce_request(partition, builder.build(), Acks::All, millis(3_000)));
         cluster.run(millis(1));
     }
 }

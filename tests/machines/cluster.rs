@@ -2,18 +2,13 @@
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may fail loudly")]
 
-use bytes::Bytes;
-use tribunal::config::IsolationLevel;
 use tribunal::error::ErrorCode;
 use tribunal::event::{Acks, Fact, LogFact, ReplicaFact};
 use tribunal::ids::{BrokerId, CorrelationId, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
-use tribunal::protocol::{
-    CreateTopicsRequest, FetchPartition, FetchRequest, FetchResponse, MetadataRequest, NewTopic, ProducePartition, ProduceRequest,
-    Response,
-};
-use tribunal::record::BatchBuilder;
-use tribunal::time::{Duration, Timestamp};
+use tribunal::protocol::{CreateTopicsRequest, FetchResponse, MetadataRequest, NewTopic, Response};
+use tribunal::time::Duration;
 use tribunal_tests::Cluster;
+use tribunal_tests::fixtures::{batch_of_one, fetch_from, fetch_request, produce_request};
 
 const ORDERS: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 
@@ -23,12 +18,6 @@ fn broker(number: u16) -> ProcessId {
 
 fn millis(ms: u64) -> Duration {
     Duration::from_millis(ms)
-}
-
-fn batch(value: &'static str) -> Bytes {
-    let mut builder = BatchBuilder::new(Timestamp::RUN_START);
-    builder.append(Timestamp::RUN_START, None, Some(value.as_bytes()), &[]);
-    builder.build()
 }
 
 /// Creates three brokers that all host `orders-0`, with b1 as the preferred leader. Passing a truncation rule also enables unclean
@@ -58,11 +47,7 @@ fn three_brokers(min_isr: &str, truncation: Option<tribunal::config::Truncation>
 }
 
 fn produce(cluster: &mut Cluster, server: u16, value: &'static str, acks: Acks) -> CorrelationId {
-    let partitions = vec![ProducePartition { partition: ORDERS, batch: batch(value) }];
-    cluster.ask(
-        broker(server),
-        ProduceRequest { transactional_id: None, adds_own_partitions: false, acks, timeout: millis(3_000), partitions },
-    )
+    cluster.ask(broker(server), produce_request(ORDERS, batch_of_one(value), acks, millis(3_000)))
 }
 
 fn produced(cluster: &Cluster, requested: CorrelationId) -> Option<Result<Offset, ErrorCode>> {
@@ -73,24 +58,7 @@ fn produced(cluster: &Cluster, requested: CorrelationId) -> Option<Result<Offset
 }
 
 fn consume(cluster: &mut Cluster, server: u16, from: u64) -> FetchResponse {
-    let item = FetchPartition {
-        partition: ORDERS,
-        current_leader_epoch: None,
-        fetch_offset: Offset(from),
-        last_fetched_epoch: None,
-        log_start_offset: Offset(0),
-        partition_max_bytes: 1 << 20,
-    };
-    let request = FetchRequest {
-        replica: None,
-        max_wait: millis(50),
-        min_bytes: 1,
-        max_bytes: 1 << 20,
-        rack: None,
-        isolation: IsolationLevel::ReadUncommitted,
-        partitions: vec![item],
-    };
-    let requested = cluster.ask(broker(server), request);
+    let requested = cluster.ask(broker(server), fetch_request(fetch_from(ORDERS, Offset(from)), millis(50)));
     cluster.run(millis(100));
     match cluster.answer(requested) {
         Some(Response::Fetch(answer)) => answer.clone(),
@@ -235,24 +203,7 @@ fn a_broker_that_comes_back_inside_its_old_session_waits_for_its_end() {
 #[test]
 fn a_waiting_consumer_is_answered_when_the_high_watermark_moves() {
     let mut cluster = three_brokers("2", None);
-    let item = FetchPartition {
-        partition: ORDERS,
-        current_leader_epoch: None,
-        fetch_offset: Offset(0),
-        last_fetched_epoch: None,
-        log_start_offset: Offset(0),
-        partition_max_bytes: 1 << 20,
-    };
-    let request = FetchRequest {
-        replica: None,
-        max_wait: millis(10_000),
-        min_bytes: 1,
-        max_bytes: 1 << 20,
-        rack: None,
-        isolation: IsolationLevel::ReadUncommitted,
-        partitions: vec![item],
-    };
-    let waiting = cluster.ask(broker(1), request);
+    let waiting = cluster.ask(broker(1), fetch_request(fetch_from(ORDERS, Offset(0)), millis(10_000)));
     cluster.run(millis(500));
     assert!(cluster.answer(waiting).is_none(), "there is nothing to read");
     produce(&mut cluster, 1, "one", Acks::Leader);

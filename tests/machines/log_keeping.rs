@@ -5,35 +5,19 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use tribunal::config::{Profile, Switch, TombstoneClock, TopicConfig};
+use tribunal::config::Switch;
 use tribunal::context::Context;
 use tribunal::event::{Fact, LogFact, RetentionReason, TruncationReason};
 use tribunal::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
-use tribunal::log::{CleanerRules, Cleaning, Known, PartitionLog, Progress, RetentionView, why_dropped};
+use tribunal::log::{CleanerRules, Cleaning, Known, PartitionLog, Progress, RetentionView};
 use tribunal::record::{BatchBuilder, RecordBatch};
 use tribunal::time::Timestamp;
 
 use tribunal_tests::Bench;
+use tribunal_tests::fixtures::{CLEANER_RULES, topic_config};
 
 const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 const END: Offset = Offset(u64::MAX);
-const RULES: CleanerRules = CleanerRules {
-    map_keys: 1_000,
-    buffer_bytes: 128,
-    partial_map: Switch::On,
-    keeps_horizons: Switch::On,
-    keeps_epochs: Switch::Off,
-    tombstone_clock: TombstoneClock::BatchHorizon,
-    why_dropped,
-};
-
-fn config(settings: &[(&str, &str)]) -> TopicConfig {
-    let mut config = TopicConfig::of(Profile::Fast);
-    for (key, value) in settings {
-        config.set(key, value).expect("a setting that there is");
-    }
-    config
-}
 
 fn append(log: &mut PartitionLog, records: &[(&str, Option<&str>)], cx: &mut Context<'_>) {
     let now = cx.wall();
@@ -63,7 +47,7 @@ fn fold(log: &PartitionLog, from: Offset, cx: &mut Context<'_>) -> Folded {
 
 /// Builds a compacted log with several dirty segments.
 fn dirty_log(bench: &mut Bench) -> PartitionLog {
-    let config = config(&[("cleanup.policy", "compact"), ("segment.bytes", "300"), ("min.cleanable.dirty.ratio", "0.01")]);
+    let config = topic_config(&[("cleanup.policy", "compact"), ("segment.bytes", "300"), ("min.cleanable.dirty.ratio", "0.01")]);
     bench.turn(|cx| {
         let mut log = PartitionLog::create(PARTITION, config, cx).expect("the disk is well");
         for round in 0..12 {
@@ -94,7 +78,7 @@ fn every_reader_from_every_offset_ends_with_the_same_state_after_a_cleaning() {
         let mut log = dirty_log(&mut bench);
         let (end, size) = (log.end_offset(), log.size_bytes());
         let before: Vec<Folded> = (0..end.0).map(|from| bench.turn(|cx| fold(&log, Offset(from), cx))).collect();
-        let done = bench.turn(|cx| clean(&mut log, CleanerRules { map_keys, ..RULES }, cx));
+        let done = bench.turn(|cx| clean(&mut log, CleanerRules { map_keys, ..CLEANER_RULES }, cx));
         assert_eq!(done, Some(Progress::Finished));
         assert_eq!(log.end_offset(), end);
         for (from, before) in (0..end.0).zip(before) {
@@ -107,7 +91,7 @@ fn every_reader_from_every_offset_ends_with_the_same_state_after_a_cleaning() {
 #[test]
 fn a_tombstone_goes_when_its_horizon_has_passed_and_not_before() {
     let mut bench = Bench::new();
-    let config = config(&[
+    let config = topic_config(&[
         ("cleanup.policy", "compact"),
         ("segment.bytes", "100"),
         ("min.cleanable.dirty.ratio", "0"),
@@ -125,7 +109,7 @@ fn a_tombstone_goes_when_its_horizon_has_passed_and_not_before() {
         bench.wall = Timestamp(Timestamp::RUN_START.0 + after_ms);
         let done = bench.turn(|cx| {
             append(&mut log, &[("c", Some("1"))], cx);
-            clean(&mut log, RULES, cx)
+            clean(&mut log, CLEANER_RULES, cx)
         });
         assert_eq!(done, Some(Progress::Finished));
         let batches = bench.turn(|cx| log.read(Offset::ZERO, END, u32::MAX, cx)).expect("it is there");
@@ -145,7 +129,7 @@ fn a_crash_at_any_effect_of_a_cleaning_loses_no_state() {
         let (end, config) = (log.end_offset(), log.config().clone());
         let before = bench.turn(|cx| fold(&log, Offset::ZERO, cx));
         let mut last = None;
-        bench.killed_turn(killed_at, |cx| last = clean(&mut log, RULES, cx));
+        bench.killed_turn(killed_at, |cx| last = clean(&mut log, CLEANER_RULES, cx));
         let known = Known { recovery_point: Offset::ZERO, ..Known::default() };
         let loaded = bench.turn(|cx| PartitionLog::load(PARTITION, config, known, cx)).expect("it can be read");
         assert_eq!(loaded.end_offset(), end, "killed at {killed_at}");
@@ -163,7 +147,7 @@ fn a_crash_at_any_effect_of_a_cleaning_loses_no_state() {
 #[test]
 fn retention_takes_the_oldest_segments_and_then_the_active_one() {
     let mut bench = Bench::new();
-    let config = config(&[("retention.ms", "1000"), ("segment.bytes", "100")]);
+    let config = topic_config(&[("retention.ms", "1000"), ("segment.bytes", "100")]);
     let mut log = bench.turn(|cx| PartitionLog::create(PARTITION, config, cx).expect("the disk is well"));
     for ms in [0, 500, 900] {
         bench.wall = Timestamp(Timestamp::RUN_START.0 + ms);
@@ -196,9 +180,9 @@ fn a_log_that_is_compacted_no_more_is_left_as_it_is_in_the_middle_of_its_cleanin
     let mut log = dirty_log(&mut bench);
     let (first_dirty, size) = (log.first_dirty(), log.size_bytes());
     let plan = bench.turn(|cx| log.cleaning_candidate(log.end_offset(), cx.wall(), cx)).expect("it is dirty");
-    let mut cleaning = bench.turn(|cx| Cleaning::begin(plan, RULES, &log, cx));
+    let mut cleaning = bench.turn(|cx| Cleaning::begin(plan, CLEANER_RULES, &log, cx));
     assert_eq!(bench.turn(|cx| cleaning.step(&mut log, cx)).ok(), Some(Progress::Continues));
-    log.set_config(config(&[("cleanup.policy", "delete")]));
+    log.set_config(topic_config(&[("cleanup.policy", "delete")]));
     assert_eq!(bench.turn(|cx| cleaning.step(&mut log, cx)).ok(), Some(Progress::Aborted));
     assert_eq!((log.first_dirty(), log.size_bytes()), (first_dirty, size));
 }
@@ -208,7 +192,7 @@ fn a_cut_voids_a_cleaning_that_has_begun() {
     let mut bench = Bench::new();
     let mut log = dirty_log(&mut bench);
     let plan = bench.turn(|cx| log.cleaning_candidate(log.end_offset(), cx.wall(), cx)).expect("it is dirty");
-    let mut cleaning = bench.turn(|cx| Cleaning::begin(plan, RULES, &log, cx));
+    let mut cleaning = bench.turn(|cx| Cleaning::begin(plan, CLEANER_RULES, &log, cx));
     assert_eq!(bench.turn(|cx| cleaning.step(&mut log, cx)).ok(), Some(Progress::Continues));
     bench.turn(|cx| log.truncate_to(Offset(4), TruncationReason::DivergingEpoch, cx)).expect("the disk is well");
     bench.turn(|cx| append(&mut log, &[("k0", Some("another")), ("k1", Some("history"))], cx));
@@ -221,7 +205,7 @@ fn a_cut_voids_a_cleaning_that_has_begun() {
 fn what_comes_in_place_of_a_cut_is_dirty() {
     let mut bench = Bench::new();
     let mut log = dirty_log(&mut bench);
-    assert_eq!(bench.turn(|cx| clean(&mut log, RULES, cx)), Some(Progress::Finished));
+    assert_eq!(bench.turn(|cx| clean(&mut log, CLEANER_RULES, cx)), Some(Progress::Finished));
     let first_dirty = log.first_dirty().expect("it was cleaned");
     bench.turn(|cx| log.truncate_to(Offset(4), TruncationReason::DivergingEpoch, cx)).expect("the disk is well");
     while log.end_offset() <= first_dirty.next() {
@@ -235,7 +219,7 @@ fn what_comes_in_place_of_a_cut_is_dirty() {
 fn a_checkpoint_of_the_cleaner_beyond_the_end_counts_for_nothing() {
     let mut bench = Bench::new();
     let end = dirty_log(&mut bench).end_offset();
-    let settings = config(&[("cleanup.policy", "compact"), ("segment.bytes", "300"), ("min.cleanable.dirty.ratio", "0.01")]);
+    let settings = topic_config(&[("cleanup.policy", "compact"), ("segment.bytes", "300"), ("min.cleanable.dirty.ratio", "0.01")]);
     for (cleaned, first_dirty) in [(end.next(), Offset(0)), (Offset(4), Offset(4))] {
         let known = Known { cleaned: Some(cleaned), ..Known::default() };
         let log = bench.turn(|cx| PartitionLog::load(PARTITION, settings.clone(), known, cx)).expect("its files are whole");

@@ -7,6 +7,7 @@ mod bench;
 pub mod cluster;
 pub mod desk;
 mod disk;
+pub mod fixtures;
 pub mod groups;
 mod laws;
 pub mod quorum;

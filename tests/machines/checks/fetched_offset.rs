@@ -5,11 +5,8 @@ use std::sync::Arc;
 use super::testing::{CONSUMER, Cluster, ORDERS, b, k, named};
 use super::testing_group::{g1, member};
 use tribunal::check::{Promises, Status};
-use tribunal::event::{
-    ApiKey, ClientFact, CommitFacts, ControllerFact, GroupFact, MessageFacts, NetworkFact, OFFSETS_TOPIC, PositionReason, Purpose,
-    TopicFacts,
-};
-use tribunal::ids::{CorrelationId, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
+use tribunal::event::{ApiKey, ClientFact, CommitFacts, ControllerFact, GroupFact, OFFSETS_TOPIC, PositionReason, TopicFacts};
+use tribunal::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
 
 fn commit(offset: u64) -> Arc<CommitFacts> {
     Arc::new(CommitFacts { group: g1(), member: member(CONSUMER), epoch: 1, offsets: vec![(ORDERS, Offset(offset))] })
@@ -29,19 +26,7 @@ fn coordinated() -> Cluster {
 
 /// Returns the check's status after the consumer fetches its committed offset and receives `answer`.
 fn fetched(mut cluster: Cluster, answer: u64) -> Status {
-    let message = |is_response| MessageFacts {
-        api: ApiKey::OffsetFetch,
-        is_response,
-        purpose: Purpose::Coordinator,
-        correlation: CorrelationId(7),
-        partition: None,
-        offset: None,
-        diverging: None,
-        batches: 0,
-        error: None,
-    };
-    cluster.push(CONSUMER, NetworkFact::MessageSent { to: b(1), message: message(false) });
-    cluster.push(b(1), NetworkFact::MessageSent { to: CONSUMER, message: message(true) });
+    cluster.exchange(CONSUMER, b(1), ApiKey::OffsetFetch);
     cluster.go_on(CONSUMER, answer, PositionReason::Committed);
     named(&cluster.judge(Promises::default()), "fetched-offset").status
 }

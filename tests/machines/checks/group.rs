@@ -6,10 +6,10 @@ use std::sync::Arc;
 use super::testing::{CONSUMER, Cluster, ORDERS, SECOND, b};
 use super::testing_group::{g1, member};
 use tribunal::event::{
-    Acks, ApiKey, ClientFact, CrashKind, GroupFact, GroupState, LeaveReason, LogFact, MemberFacts, MessageFacts, NetworkFact,
-    PositionReason, Purpose, ReplicaFact, TruncationReason, WorldFact,
+    Acks, ApiKey, ClientFact, CrashKind, GroupFact, GroupState, LeaveReason, LogFact, MemberFacts, PositionReason, ReplicaFact,
+    TruncationReason, WorldFact,
 };
-use tribunal::ids::{BrokerId, CorrelationId, Incarnation, Offset, ProcessId, Step};
+use tribunal::ids::{BrokerId, Incarnation, Offset, ProcessId, Step};
 use tribunal::time::Duration;
 
 fn cluster() -> Cluster {
@@ -367,19 +367,7 @@ fn who_lives_and_wants_to_be_a_member_is_one_in_the_end() {
 impl Cluster {
     /// Makes a consumer request the partition's end offset from a broker and seek to it.
     fn ask_for_end(&mut self, reader: ProcessId, broker: u16, end: u64) {
-        let message = |is_response| MessageFacts {
-            api: ApiKey::ListOffsets,
-            is_response,
-            purpose: Purpose::Client,
-            correlation: CorrelationId(1),
-            partition: Some(ORDERS),
-            offset: None,
-            diverging: None,
-            batches: 0,
-            error: None,
-        };
-        self.push(reader, NetworkFact::MessageSent { to: b(broker), message: message(false) });
-        self.push(b(broker), NetworkFact::MessageSent { to: reader, message: message(true) });
+        self.exchange(reader, b(broker), ApiKey::ListOffsets);
         self.go_on(reader, end, PositionReason::End);
     }
 }

@@ -2,8 +2,8 @@
 
 use super::testing::{Cluster, ORDERS, b, named};
 use tribunal::check::{Promises, Status};
-use tribunal::event::{Acks, ApiKey, ClientFact, MessageFacts, NetworkFact, PositionReason, Purpose};
-use tribunal::ids::{CorrelationId, Offset, ProcessId};
+use tribunal::event::{Acks, ApiKey, ClientFact, PositionReason};
+use tribunal::ids::{Offset, ProcessId};
 
 const OTHER: ProcessId = ProcessId::Client(77);
 
@@ -12,19 +12,7 @@ fn told(end: u64, is_committed: bool) -> Status {
     let mut cluster = Cluster::new();
     cluster.produce(4, Acks::All);
     cluster.poll();
-    let message = |is_response| MessageFacts {
-        api: ApiKey::ListOffsets,
-        is_response,
-        purpose: Purpose::Client,
-        correlation: CorrelationId(7),
-        partition: Some(ORDERS),
-        offset: None,
-        diverging: None,
-        batches: 0,
-        error: None,
-    };
-    cluster.push(OTHER, NetworkFact::MessageSent { to: b(1), message: message(false) });
-    cluster.push(b(1), NetworkFact::MessageSent { to: OTHER, message: message(true) });
+    cluster.exchange(OTHER, b(1), ApiKey::ListOffsets);
     cluster.push(OTHER, ClientFact::PositionSet { partition: ORDERS, offset: Offset(end), epoch: None, why: PositionReason::End });
     let mut promises = Promises::default();
     if is_committed {

@@ -1,12 +1,9 @@
 //! Tests that the checks ignore records below the log start offset.
 
+use super::storage::{join, value};
 use super::testing::{Cluster, NOTHING, ORDERS, b};
 use tribunal::event::{LogFact, ReplicaFact};
-use tribunal::ids::{BrokerId, Digest, Offset};
-
-fn value(key: u64, number: u64) -> Digest {
-    Cluster::digest_of(key, number, false)
-}
+use tribunal::ids::{BrokerId, Offset};
 
 /// Builds the history from seed 0x2 of chaos/compaction. Broker b3 has an uncommitted record at offset 2. The leader's log start
 /// offset has moved past offset 2, so the leader's epoch cache has no entry that reveals the divergence.
@@ -37,12 +34,6 @@ fn take_over(cluster: &mut Cluster) {
     cluster.log_mut(3).push((epoch, value(0, 5)));
     let batch = Cluster::batch(3, epoch, &[value(0, 5)]);
     cluster.push(b(3), LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(2), batch });
-}
-
-fn join(cluster: &mut Cluster) {
-    cluster.propose(3);
-    cluster.isr = vec![1, 2, 3];
-    cluster.change_isr();
 }
 
 #[test]

@@ -9,7 +9,7 @@ use tribunal::ids::{BrokerId, Digest, LeaderEpoch, Offset};
 use tribunal::time::Duration;
 
 /// Returns the digest (hash) of a test record that has one of three record keys.
-fn value(key: u64, number: u64) -> Digest {
+pub(super) fn value(key: u64, number: u64) -> Digest {
     Cluster::digest_of(key, number, false)
 }
 
@@ -42,7 +42,7 @@ fn cleaned() -> Cluster {
 }
 
 /// Adds b3 back to the ISR.
-fn join(cluster: &mut Cluster) {
+pub(super) fn join(cluster: &mut Cluster) {
     cluster.propose(3);
     cluster.isr = vec![1, 2, 3];
     cluster.change_isr();

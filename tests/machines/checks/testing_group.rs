@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use super::testing::{CONSUMER, Cluster, ORDERS, b};
 use tribunal::event::{
-    AssignmentFacts, ClientFact, CommitFacts, GroupFact, GroupId, GroupKind, GroupState, MemberFacts, MemberId, PositionReason,
-    ReadRecord,
+    ApiKey, AssignmentFacts, ClientFact, CommitFacts, GroupFact, GroupId, GroupKind, GroupState, MemberFacts, MemberId,
+    MessageFacts, NetworkFact, PositionReason, Purpose, ReadRecord,
 };
-use tribunal::ids::{LeaderEpoch, Offset, ProcessId, Step};
+use tribunal::ids::{CorrelationId, LeaderEpoch, Offset, ProcessId, Step};
 
 pub(super) fn g1() -> GroupId {
     Arc::new("g1".to_owned())
@@ -19,6 +19,23 @@ pub(super) fn member(consumer: ProcessId) -> MemberId {
 }
 
 impl Cluster {
+    /// Adds a consumer's OffsetFetch or ListOffsets request to a broker, followed by the response.
+    pub(super) fn exchange(&mut self, consumer: ProcessId, broker: ProcessId, api: ApiKey) {
+        let message = |is_response| MessageFacts {
+            api,
+            is_response,
+            purpose: if api == ApiKey::OffsetFetch { Purpose::Coordinator } else { Purpose::Client },
+            correlation: CorrelationId(7),
+            partition: (api == ApiKey::ListOffsets).then_some(ORDERS),
+            offset: None,
+            diverging: None,
+            batches: 0,
+            error: None,
+        };
+        self.push(consumer, NetworkFact::MessageSent { to: broker, message: message(false) });
+        self.push(broker, NetworkFact::MessageSent { to: consumer, message: message(true) });
+    }
+
     /// Starts the group with c1 as its only member and the owner of the partition.
     pub(super) fn begin_group(&mut self) {
         self.push(CONSUMER, ClientFact::Subscribed { group: g1(), topics: Arc::new(vec!["orders".to_owned()]) });

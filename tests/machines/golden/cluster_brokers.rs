@@ -7,6 +7,7 @@ use goldenscript::ArgumentConsumer;
 use tribunal::ids::{BrokerId, Incarnation, LeaderEpoch, Offset, ProcessId, TopicPartition};
 use tribunal::protocol::{BrokerHeartbeatRequest, BrokerRegistrationRequest, FetchPartition, FetchRequest, ReplicaState, Request};
 use tribunal::time::Duration;
+use tribunal_tests::fixtures::{fetch_from, fetch_request};
 
 use crate::golden::cluster::World;
 use crate::golden::controller_requests::broker;
@@ -64,23 +65,11 @@ pub fn metadata_fetch(args: &mut ArgumentConsumer<'_>) -> Outcome<(ProcessId, Re
     let follower = broker(args.next_pos().ok_or("who fetches?")?)?;
     let number = |text: &str| text.parse::<u32>();
     let item = FetchPartition {
-        partition: TopicPartition::METADATA,
         current_leader_epoch: args.take_key("epoch").map(number).transpose()?.map(LeaderEpoch),
-        fetch_offset: Offset(args.take_key("from").map_or(Ok(0), str::parse)?),
         last_fetched_epoch: args.take_key("last-epoch").map(number).transpose()?.map(LeaderEpoch),
-        log_start_offset: Offset::ZERO,
-        partition_max_bytes: 1 << 20,
+        ..fetch_from(TopicPartition::METADATA, Offset(args.take_key("from").map_or(Ok(0), str::parse)?))
     };
     let replica = Some(ReplicaState { broker: follower, epoch: None, directory: None });
-    let max_wait = Duration::from_millis(50);
-    let request = FetchRequest {
-        replica,
-        max_wait,
-        min_bytes: 1,
-        max_bytes: 1 << 20,
-        rack: None,
-        isolation: tribunal::config::IsolationLevel::ReadUncommitted,
-        partitions: vec![item],
-    };
+    let request = FetchRequest { replica, ..fetch_request(item, Duration::from_millis(50)) };
     Ok((ProcessId::Broker(follower), request.into()))
 }

@@ -4,20 +4,21 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use goldenscript::ArgumentConsumer;
-use tribunal::config::{IsolationLevel, Value as _};
+use tribunal::config::Value as _;
 use tribunal::event::Acks;
 use tribunal::ids::{LeaderEpoch, Offset};
 use tribunal::protocol::{
     DeleteRecordsRequest, DescribeConfigsRequest, DescribeQuorumRequest, FetchPartition, FetchRequest, ListOffsetsPartition,
-    ListOffsetsRequest, MetadataRequest, OffsetSpec, ProducePartition, ProduceRequest, Request,
+    ListOffsetsRequest, MetadataRequest, OffsetSpec, Request,
 };
 use tribunal::record::BatchBuilder;
 use tribunal::time::{Duration, Timestamp};
+use tribunal_tests::fixtures::{batch_of_one, fetch_from, fetch_request, produce_request};
 
 use crate::golden::cluster::World;
 use crate::golden::controller_requests::resource;
 use crate::golden::groups::named;
-use crate::golden::scripts::{Outcome, batch_of_one};
+use crate::golden::scripts::Outcome;
 
 /// Builds a command's request, or returns `None` if the command is not recognized.
 pub fn request(world: &World, name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Option<Request>> {
@@ -35,34 +36,14 @@ pub fn request(world: &World, name: &str, args: &mut ArgumentConsumer<'_>) -> Ou
                 Some(length) => batch_of_length(word, length.parse()?),
                 None => batch_of_one(word),
             };
-            ProduceRequest {
-                transactional_id: None,
-                adds_own_partitions: false,
-                acks,
-                timeout,
-                partitions: vec![ProducePartition { partition, batch }],
-            }
-            .into()
+            produce_request(partition, batch, acks, timeout).into()
         }
         "fetch" => {
-            let item = FetchPartition {
-                partition,
-                current_leader_epoch: args.take_key("epoch").map(str::parse).transpose()?.map(LeaderEpoch),
-                fetch_offset: Offset(word.parse()?),
-                last_fetched_epoch: None,
-                log_start_offset: Offset(0),
-                partition_max_bytes: 1 << 20,
-            };
-            FetchRequest {
-                replica: None,
-                max_wait: Duration::from_millis(args.take_key("wait").unwrap_or("50").parse()?),
-                min_bytes: args.take_key("min-bytes").unwrap_or("1").parse()?,
-                max_bytes: 1 << 20,
-                rack: args.take_key("rack").map(|rack| Arc::new(rack.to_owned())),
-                isolation: IsolationLevel::ReadUncommitted,
-                partitions: vec![item],
-            }
-            .into()
+            let current_leader_epoch = args.take_key("epoch").map(str::parse).transpose()?.map(LeaderEpoch);
+            let item = FetchPartition { current_leader_epoch, ..fetch_from(partition, Offset(word.parse()?)) };
+            let request = fetch_request(item, Duration::from_millis(args.take_key("wait").unwrap_or("50").parse()?));
+            let rack = args.take_key("rack").map(|rack| Arc::new(rack.to_owned()));
+            FetchRequest { min_bytes: args.take_key("min-bytes").unwrap_or("1").parse()?, rack, ..request }.into()
         }
         "list_offsets" => {
             let spec = if word == "earliest" { OffsetSpec::Earliest } else { OffsetSpec::Latest };

@@ -7,16 +7,16 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use goldenscript::ArgumentConsumer;
-use tribunal::config::IsolationLevel;
 use tribunal::event::{GroupId, MemberId};
 use tribunal::ids::{BrokerId, CorrelationId, LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicPartition};
 use tribunal::protocol::{
     ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, CoordinatorType, CreateTopicsRequest, DeleteGroupsRequest,
-    DescribeGroupsRequest, FetchPartition, FetchRequest, FindCoordinatorRequest, HeartbeatRequest, JoinGroupRequest,
-    LeaveGroupRequest, ListGroupsRequest, MemberEpoch, NamedPartition, NewTopic, OffsetCommitRequest, OffsetDeleteRequest,
-    OffsetFetchRequest, OffsetToCommit, Request, Response, Subscription, SyncGroupRequest,
+    DescribeGroupsRequest, FetchRequest, FindCoordinatorRequest, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
+    ListGroupsRequest, MemberEpoch, NamedPartition, NewTopic, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
+    OffsetToCommit, Request, Response, Subscription, SyncGroupRequest,
 };
 use tribunal::time::Duration;
+use tribunal_tests::fixtures::{fetch_from, fetch_request};
 
 use crate::golden::cluster::World;
 use crate::golden::groups_client::Client;
@@ -228,23 +228,8 @@ impl World {
     /// Prints the records committed to `__consumer_offsets` since the last call.
     pub fn show_offsets_topic(&mut self) -> Outcome<()> {
         let from = self.groups.log_shown_to;
-        let item = FetchPartition {
-            partition: self.partition(&named("__consumer_offsets-0")),
-            current_leader_epoch: None,
-            fetch_offset: from,
-            last_fetched_epoch: None,
-            log_start_offset: Offset(0),
-            partition_max_bytes: 1 << 20,
-        };
-        let request = FetchRequest {
-            replica: None,
-            max_wait: Duration::ZERO,
-            min_bytes: 0,
-            max_bytes: 1 << 20,
-            rack: None,
-            isolation: IsolationLevel::ReadUncommitted,
-            partitions: vec![item],
-        };
+        let item = fetch_from(self.partition(&named("__consumer_offsets-0")), from);
+        let request = FetchRequest { min_bytes: 0, ..fetch_request(item, Duration::ZERO) };
         let requested = self.ask_in_silence(self.groups.coordinator, request.into());
         let Some(Response::Fetch(fetched)) = self.cluster.answer(requested) else { return Err("the log was not fetched".into()) };
         let batches = fetched.partitions.iter().flat_map(|reply| reply.batches.iter().cloned()).collect();

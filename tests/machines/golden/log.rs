@@ -16,7 +16,7 @@ use tribunal::ids::{
 };
 use tribunal::log::{
     CleanerRules, Cleaning, Known, LoadError, LogLocation, PartitionLog, Progress, RetentionView, TransactionEnd, checkpoint,
-    finish_deletion, why_dropped,
+    finish_deletion,
 };
 use tribunal::record::control::ControlRecord;
 use tribunal::record::{BatchBuilder, BatchHeader, Compression, RecordBatch, encode, restamp, stamp_producer};
@@ -25,19 +25,11 @@ use tribunal::time::{Duration, Timestamp};
 
 use crate::golden::log_print::{batch_line, dump, files, segments, since_start, write_facts};
 use crate::golden::scripts::{Outcome, run_all};
+use tribunal_tests::fixtures::CLEANER_RULES;
 use tribunal_tests::{Bench, TestDisk, empty_disk};
 
 pub const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 const ROOT: Folder = Folder::Root(LogDirectory::FIRST);
-const RULES: CleanerRules = CleanerRules {
-    map_keys: 1_000,
-    buffer_bytes: 128,
-    partial_map: Switch::On,
-    keeps_horizons: Switch::On,
-    keeps_epochs: Switch::Off,
-    tombstone_clock: TombstoneClock::BatchHorizon,
-    why_dropped,
-};
 
 #[derive(goldenscript::Command)]
 pub enum Command {
@@ -315,7 +307,7 @@ impl Runner {
         let fail_after = |runner: &mut Self, effects: u32| -> Outcome<(String, String)> {
             (runner.bench.disk, runner.log) = (disk.clone(), Some(log.clone()));
             let mut dying = log.clone();
-            runner.bench.killed_turn(effects, |cx| clean(&mut dying, RULES, Offset(u64::MAX), cx));
+            runner.bench.killed_turn(effects, |cx| clean(&mut dying, CLEANER_RULES, Offset(u64::MAX), cx));
             if power {
                 runner.bench.disk.lose_power_but(|_| 0);
             }
@@ -447,11 +439,11 @@ impl Runner {
             }
             Command::Clean { high_watermark, map_keys, whole_segments, by_file, keeps_epochs } => {
                 let rules = CleanerRules {
-                    map_keys: map_keys.unwrap_or(RULES.map_keys),
+                    map_keys: map_keys.unwrap_or(CLEANER_RULES.map_keys),
                     partial_map: switch(!whole_segments),
                     keeps_epochs: switch(*keeps_epochs),
                     tombstone_clock: if *by_file { TombstoneClock::SegmentMtime } else { TombstoneClock::BatchHorizon },
-                    ..RULES
+                    ..CLEANER_RULES
                 };
                 let high_watermark = high_watermark.map_or(self.log()?.end_offset(), Offset);
                 if self.turn(out, |log, cx| Ok::<_, StorageError>(clean(log, rules, high_watermark, cx)))?.flatten().is_none() {

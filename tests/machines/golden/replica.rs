@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use crate::golden::scripts::{Outcome, batch_of_one, broker_of, code_of, run_all, span_of};
+use crate::golden::scripts::{Outcome, broker_of, code_of, run_all, span_of};
 use goldenscript::{Command, Context as Hints};
 use tribunal::choice::{Choices, Luck};
 use tribunal::config::{Profile, TopicConfig, Value, Variants};
@@ -30,6 +30,7 @@ mod ask;
 mod print;
 
 use print::line;
+use tribunal_tests::fixtures::batch_of_one;
 
 const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 /// The brokers and the committed partition state.

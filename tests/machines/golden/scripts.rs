@@ -3,12 +3,10 @@
 use std::error::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use bytes::Bytes;
 use goldenscript::ArgumentConsumer;
 use tribunal::error::ErrorCode;
 use tribunal::ids::{BrokerId, ProcessId};
-use tribunal::record::BatchBuilder;
-use tribunal::time::{Duration, Timestamp};
+use tribunal::time::Duration;
 
 use crate::golden::commands::{Process, Span};
 
@@ -58,13 +56,6 @@ pub fn rest(args: &mut ArgumentConsumer<'_>) -> Vec<String> {
 /// Parses an error code from its Kafka name.
 pub fn code_of(name: &str) -> Outcome<ErrorCode> {
     Ok(*ErrorCode::ALL.iter().find(|code| code.name() == name).ok_or_else(|| format!("no such code: {name}"))?)
-}
-
-/// Builds a producer batch with one record that has no key.
-pub fn batch_of_one(value: &str) -> Bytes {
-    let mut builder = BatchBuilder::new(Timestamp::RUN_START);
-    builder.append(Timestamp::RUN_START, None, Some(value.as_bytes()), &[]);
-    builder.build()
 }
 
 /// The README must document every command that the scripts use, either in the section for the script's directory or in the shared

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
-use tribunal::config::{Profile, Switch, TombstoneClock, TopicConfig};
+use tribunal::config::TopicConfig;
 use tribunal::context::Context;
 use tribunal::ids::{LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TopicId, TopicPartition};
-use tribunal::log::{CleanerRules, Cleaning, Known, PartitionLog, Progress, why_dropped};
+use tribunal::log::{CleanerRules, Cleaning, Known, PartitionLog, Progress};
 use tribunal::record::{BatchBuilder, BatchHeader, Compression, RecordBatch, encode};
 use tribunal::time::Timestamp;
 
+use tribunal_tests::fixtures::{CLEANER_RULES, topic_config};
 use tribunal_tests::{Bench, cases};
 
 const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
@@ -65,17 +66,13 @@ struct Trial {
 
 impl Trial {
     fn new() -> Self {
-        let mut config = TopicConfig::of(Profile::Fast);
-        let settings = [
+        let config = topic_config(&[
             ("cleanup.policy", "compact"),
             ("segment.bytes", "300"),
             ("min.cleanable.dirty.ratio", "0"),
             ("delete.retention.ms", "1000"),
             ("index.interval.bytes", "80"),
-        ];
-        for (key, value) in settings {
-            config.set(key, value).expect("a key of topics");
-        }
+        ]);
         let mut bench = Bench::new();
         let log = bench.turn(|cx| PartitionLog::create(PARTITION, config.clone(), cx)).expect("the disk is sound");
         Self { bench, log, config, written: 0, rows: Vec::new(), sequence: 0 }
@@ -175,15 +172,7 @@ fn fold<'a>(records: impl Iterator<Item = &'a (Bytes, Option<Bytes>)>) -> State 
 }
 
 fn clean(log: &mut PartitionLog, map_keys: u64, high_watermark: Offset, cx: &mut Context<'_>) {
-    let rules = CleanerRules {
-        map_keys,
-        buffer_bytes: 128,
-        partial_map: Switch::On,
-        keeps_horizons: Switch::On,
-        keeps_epochs: Switch::Off,
-        tombstone_clock: TombstoneClock::BatchHorizon,
-        why_dropped,
-    };
+    let rules = CleanerRules { map_keys, ..CLEANER_RULES };
     let Some(plan) = log.cleaning_candidate(high_watermark, cx.wall(), cx) else { return };
     let mut cleaning = Cleaning::begin(plan, rules, log, cx);
     while let Ok(Progress::Continues) = cleaning.step(log, cx) {}

@@ -9,18 +9,20 @@ use tribunal::choice::{Choices, Luck};
 use tribunal::client::application::ApplicationSetup;
 use tribunal::client::consumer::{Consumer, ConsumerSetup, StartFrom};
 use tribunal::config::{ConsumerConfig, Profile, Variants};
-use tribunal::context::{Effect, Input, Machine, Message, Payload};
+use tribunal::context::{Input, Machine, Message};
 use tribunal::error::ErrorCode;
 use tribunal::event::{ClientFact, Fact, Purpose};
-use tribunal::ids::{BrokerId, BrokerSet, CorrelationId, LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicId};
+use tribunal::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProcessId};
 use tribunal::protocol::{
-    EndOffset, FetchPartition, FetchResponse, FetchedPartition, ListOffsetsResponse, ListedOffset, MetadataPartition,
-    MetadataResponse, MetadataTopic, OffsetForLeaderEpochResponse, Request, Response,
+    EndOffset, FetchPartition, FetchResponse, FetchedPartition, ListOffsetsResponse, ListedOffset, OffsetForLeaderEpochResponse,
+    Request, Response,
 };
 use tribunal::record::{BatchBuilder, restamp};
 use tribunal::time::{Duration, Instant, Timestamp};
 
 use tribunal_tests::desk::{self, ME};
+
+use super::brokers::{Waiting, metadata};
 
 const PARTITIONS: u32 = 2;
 
@@ -92,12 +94,6 @@ impl Log {
         let last = self.batches.iter().rfind(|(_, _, epoch, _)| *epoch <= requested);
         last.map_or((requested, Offset::ZERO), |(_, last, epoch, _)| (*epoch, last.next()))
     }
-}
-
-struct Waiting {
-    to: BrokerId,
-    correlation: CorrelationId,
-    request: Request,
 }
 
 struct World {
@@ -174,11 +170,12 @@ impl World {
         if self.waiting.is_empty() {
             return;
         }
-        let Waiting { to, correlation, request } = self.waiting.remove(0);
-        let response: Response = match &request {
-            Request::Metadata(_) => self.metadata().into(),
+        let waiting = self.waiting.remove(0);
+        let response: Response = match &waiting.request {
+            Request::Metadata(_) => metadata((0..).zip(&self.logs).map(|(number, log)| (log.leader(number), log.epoch))),
             Request::Fetch(request) => {
-                let partitions = request.partitions.iter().map(|item| self.fetched(to, item, refusal, is_damaged)).collect();
+                let partitions =
+                    request.partitions.iter().map(|item| self.fetched(waiting.to, item, refusal, is_damaged)).collect();
                 FetchResponse { error: None, partitions }.into()
             }
             Request::ListOffsets(request) => {
@@ -207,12 +204,7 @@ impl World {
             }
             other => unreachable!("a consumer does not ask {other:?}"),
         };
-        self.step(Input::Message(Message::Response {
-            from: ProcessId::Broker(to),
-            purpose: Purpose::Client,
-            correlation,
-            response,
-        }));
+        self.step(waiting.respond(response));
     }
 
     /// Serves a fetch with at most one batch, applying leader epoch fencing as a real leader would.
@@ -236,22 +228,6 @@ impl World {
         fetched
     }
 
-    fn metadata(&self) -> MetadataResponse {
-        let brokers: BrokerSet = (1..=3).map(BrokerId).collect();
-        let partition = |(number, log): (u32, &Log)| MetadataPartition {
-            partition: PartitionIndex(number),
-            error: None,
-            leader: Some(log.leader(number)),
-            leader_epoch: LeaderEpoch(log.epoch),
-            replicas: Vec::new(),
-            isr: brokers,
-            elr: BrokerSet::EMPTY,
-            last_known_elr: BrokerSet::EMPTY,
-        };
-        let partitions = (0..).zip(&self.logs).map(partition).collect();
-        MetadataResponse { brokers, topics: vec![MetadataTopic { name: "orders".into(), error: None, id: TopicId(1), partitions }] }
-    }
-
     fn step(&mut self, input: Input) {
         let out = desk::turn(&mut self.consumer, input, self.now, &mut self.choices);
         for (event, _) in out.events {
@@ -263,19 +239,9 @@ impl World {
             }
         }
         for effect in out.effects {
-            match effect {
-                Effect::Send(sent) => {
-                    let Payload::Request { correlation, request, .. } = sent.payload else {
-                        unreachable!("clients answer no requests")
-                    };
-                    let ProcessId::Broker(to) = sent.to else { unreachable!("clients talk to brokers") };
-                    self.waiting.push(Waiting { to, correlation, request });
-                }
-                Effect::Close { server, .. } => self.waiting.retain(|waiting| ProcessId::Broker(waiting.to) != server),
-                Effect::Disconnect { .. } | Effect::RefuseLogin { .. } => unreachable!("clients have no clients"),
-                Effect::Halt { why } => unreachable!("{why}"),
-                Effect::Exit => unreachable!("clients are not asked to shut down"),
-                Effect::HandOver(_) => unreachable!("no service is tested here"),
+            match Waiting::of(effect) {
+                Ok(waiting) => self.waiting.push(waiting),
+                Err(closed) => self.waiting.retain(|waiting| ProcessId::Broker(waiting.to) != closed),
             }
         }
     }

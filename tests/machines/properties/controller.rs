@@ -289,7 +289,7 @@ impl Trial {
     }
 }
 
-fn machine() -> Controller {
+pub(super) fn machine() -> Controller {
     Controller::new(Arc::new(ControllerSetup {
         me: ME,
         voters: vec![ME],

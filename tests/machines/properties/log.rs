@@ -5,7 +5,7 @@ use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;
-use tribunal::config::{Profile, TopicConfig};
+use tribunal::config::TopicConfig;
 use tribunal::context::{Context, DiskView};
 use tribunal::event::{Fact, LogFact, TruncationReason};
 use tribunal::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
@@ -14,6 +14,7 @@ use tribunal::record::{BatchBuilder, RecordBatch, restamp};
 use tribunal::sim::disk::SimDisk;
 use tribunal::time::Timestamp;
 
+use tribunal_tests::fixtures::topic_config;
 use tribunal_tests::{Bench, TestDisk, cases};
 
 const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
@@ -97,10 +98,7 @@ struct Trial {
 
 impl Trial {
     fn new() -> Self {
-        let mut config = TopicConfig::of(Profile::Fast);
-        for (key, value) in [("segment.bytes", "900"), ("index.interval.bytes", "150"), ("segment.ms", "60000")] {
-            config.set(key, value).expect("a key of topics");
-        }
+        let config = topic_config(&[("segment.bytes", "900"), ("index.interval.bytes", "150"), ("segment.ms", "60000")]);
         let mut bench: Bench = Bench::new();
         let log = bench.turn(|cx| PartitionLog::create(PARTITION, config.clone(), cx)).expect("the disk is sound");
         Self { bench, log, model: Model::default(), epoch: LeaderEpoch(0), config }

@@ -1,14 +1,13 @@
 //! Property tests for the metadata log. Despite lost messages and crashes, every broker sees a growing prefix of a single history.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use proptest::prelude::{Strategy, any, prop, prop_oneof, proptest};
-use tribunal::config::{BrokerConfig, Profile, TopicConfig, Variants};
+use tribunal::config::{BrokerConfig, Profile, Variants};
 use tribunal::context::{Effect, Input, Machine, Message, Payload, ReplyTo};
+use tribunal::controller::Controller;
 use tribunal::controller::image::MetadataImage;
 use tribunal::controller::records::MetadataRecord;
-use tribunal::controller::{Controller, ControllerSetup};
+use tribunal::error::ErrorCode;
 use tribunal::event::{ConnectionNumber, Fact, LogFact, Purpose};
 use tribunal::ids::{BrokerId, CorrelationId, Incarnation, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 use tribunal::protocol::{
@@ -18,8 +17,9 @@ use tribunal::raft::{Drained, Observer, ObserverSetup, RaftNode, RaftSetup};
 use tribunal::record::{BatchBuilder, restamp};
 use tribunal::time::{Duration, Instant, Timestamp};
 
-use tribunal_tests::cluster::quiet_config;
 use tribunal_tests::{Server, TestDisk, cases};
+
+use super::controller::machine as controller;
 
 const LEADER: ProcessId = ProcessId::Controller(1);
 
@@ -200,16 +200,6 @@ impl Cluster {
     }
 }
 
-fn controller() -> Controller {
-    Controller::new(Arc::new(ControllerSetup {
-        me: LEADER,
-        voters: vec![LEADER],
-        config: quiet_config(),
-        topic_defaults: TopicConfig::of(Profile::Fast),
-        variants: Variants::default(),
-    }))
-}
-
 fn observer(id: u16) -> Observer {
     Observer::new(ObserverSetup { me: BrokerId(id), voters: vec![LEADER], config: BrokerConfig::of(Profile::Fast) })
 }
@@ -250,18 +240,8 @@ fn batch(base: u64, count: u64, epoch: u32) -> Bytes {
 }
 
 fn fetched(batches: Vec<Bytes>, high_watermark: u64) -> FetchedPartition {
-    FetchedPartition {
-        partition: TopicPartition::METADATA,
-        error: None,
-        high_watermark: Offset(high_watermark),
-        log_start_offset: Offset::ZERO,
-        diverging_epoch: None,
-        current_leader: None,
-        snapshot: None,
-        preferred_read_replica: None,
-        batches,
-        aborted: Vec::new(),
-    }
+    let empty = FetchedPartition::refused(TopicPartition::METADATA, ErrorCode::InvalidRequest, None);
+    FetchedPartition { error: None, high_watermark: Offset(high_watermark), batches, ..empty }
 }
 
 /// Responds to the pending fetch and returns the offset of the next fetch.
@@ -288,7 +268,7 @@ fn an_observer_cuts_what_a_new_leader_does_not_have_and_no_committed_record() {
     let mut server = Server::new(ProcessId::Broker(BrokerId(1)), observer(1));
     server.turn(Observer::start);
     let known = LeaderIdAndEpoch { leader: BrokerId(3001), epoch: LeaderEpoch(3) };
-    let refusal = FetchedPartition::refused(TopicPartition::METADATA, tribunal::error::ErrorCode::FencedLeaderEpoch, Some(known));
+    let refusal = FetchedPartition::refused(TopicPartition::METADATA, ErrorCode::FencedLeaderEpoch, Some(known));
     assert_eq!(answer(&mut server, 0, refusal), Some(Offset(0)));
     let tail = vec![batch(0, 2, 3), batch(2, 2, 3), batch(4, 1, 3)];
     assert_eq!(answer(&mut server, 1, fetched(tail, 2)), Some(Offset(5)));

@@ -3,6 +3,7 @@
 #![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
 
 mod assignor;
+mod brokers;
 mod checkpoint;
 mod cleaner;
 mod consumer;

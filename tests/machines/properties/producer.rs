@@ -12,17 +12,17 @@ use proptest::prelude::*;
 use tribunal::choice::{Choices, Luck};
 use tribunal::client::producer::{Producer, ProducerSetup};
 use tribunal::config::{Partitioner, ProducerConfig, Profile, Variants};
-use tribunal::context::{Command, Effect, Input, Machine, Message, NewRecord, Payload};
+use tribunal::context::{Command, Input, Machine, Message, NewRecord};
 use tribunal::error::ErrorCode;
 use tribunal::event::{Acks, ClientFact, Fact, Purpose};
-use tribunal::ids::{BrokerId, BrokerSet, CorrelationId, LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicId};
-use tribunal::protocol::{
-    MetadataPartition, MetadataResponse, MetadataTopic, ProduceRequest, ProduceResponse, ProducedPartition, Request, Response,
-};
+use tribunal::ids::{BrokerId, Offset, PartitionIndex, ProcessId};
+use tribunal::protocol::{ProduceRequest, ProduceResponse, ProducedPartition, Request, Response};
 use tribunal::record::RecordBatch;
 use tribunal::time::{Duration, Instant};
 
 use tribunal_tests::desk::{self, ME};
+
+use super::brokers::{Waiting, metadata};
 
 const PARTITIONS: u32 = 3;
 
@@ -87,12 +87,6 @@ enum Ending {
     Unknown,
     Failed,
     Refused,
-}
-
-struct Waiting {
-    to: BrokerId,
-    correlation: CorrelationId,
-    request: Request,
 }
 
 struct World {
@@ -194,40 +188,21 @@ impl World {
         if self.waiting.is_empty() {
             return;
         }
-        let Waiting { to, correlation, request } = self.waiting.remove(0);
-        let response: Response = match &request {
-            Request::Metadata(_) => self.metadata().into(),
+        let waiting = self.waiting.remove(0);
+        let response: Response = match &waiting.request {
+            Request::Metadata(_) => {
+                let leader = |partition| BrokerId(u16::try_from((partition + self.leader_epoch) % 3 + 1).expect("three brokers"));
+                metadata((0..PARTITIONS).map(|partition| (leader(partition), self.leader_epoch)))
+            }
             Request::Produce(produce) => {
                 if !matches!(answer, Answer::Refuse(_)) {
-                    self.append(&request);
+                    self.append(&waiting.request);
                 }
                 answer_produce(produce, answer).into()
             }
             other => unreachable!("a producer does not ask {other:?}"),
         };
-        self.step(Input::Message(Message::Response {
-            from: ProcessId::Broker(to),
-            purpose: Purpose::Client,
-            correlation,
-            response,
-        }));
-    }
-
-    fn metadata(&self) -> MetadataResponse {
-        let brokers: BrokerSet = (1..=3).map(BrokerId).collect();
-        let leader = |partition: u32| BrokerId(u16::try_from((partition + self.leader_epoch) % 3 + 1).expect("three brokers"));
-        let partition = |partition: u32| MetadataPartition {
-            partition: PartitionIndex(partition),
-            error: None,
-            leader: Some(leader(partition)),
-            leader_epoch: LeaderEpoch(self.leader_epoch),
-            replicas: Vec::new(),
-            isr: brokers,
-            elr: BrokerSet::EMPTY,
-            last_known_elr: BrokerSet::EMPTY,
-        };
-        let partitions = (0..PARTITIONS).map(partition).collect();
-        MetadataResponse { brokers, topics: vec![MetadataTopic { name: "orders".into(), error: None, id: TopicId(1), partitions }] }
+        self.step(waiting.respond(response));
     }
 
     fn step(&mut self, input: Input) {
@@ -244,21 +219,12 @@ impl World {
             self.endings.entry(send.0).or_default().push(ending);
         }
         for effect in out.effects {
-            match effect {
-                Effect::Send(sent) => {
-                    let Payload::Request { correlation, request, .. } = sent.payload else {
-                        unreachable!("clients answer no requests")
-                    };
-                    let ProcessId::Broker(to) = sent.to else { unreachable!("clients talk to brokers") };
-                    if self.acks != Acks::None || matches!(request, Request::Metadata(_)) {
-                        self.waiting.push(Waiting { to, correlation, request });
-                    }
+            match Waiting::of(effect) {
+                Ok(waiting) if self.acks != Acks::None || matches!(waiting.request, Request::Metadata(_)) => {
+                    self.waiting.push(waiting)
                 }
-                Effect::Close { server, .. } => self.close(server),
-                Effect::Disconnect { .. } | Effect::RefuseLogin { .. } => unreachable!("clients have no clients"),
-                Effect::Halt { why } => unreachable!("{why}"),
-                Effect::Exit => unreachable!("clients are not asked to shut down"),
-                Effect::HandOver(_) => unreachable!("no service is tested here"),
+                Ok(_) => {}
+                Err(closed) => self.close(closed),
             }
         }
     }

@@ -4,7 +4,7 @@
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;
-use tribunal::config::{Profile, Switch, TopicConfig};
+use tribunal::config::{Switch, TopicConfig};
 use tribunal::context::{Context, DiskView};
 use tribunal::event::TruncationReason;
 use tribunal::files::{FileName, FilePath, Folder};
@@ -13,6 +13,7 @@ use tribunal::log::{Known, PartitionLog, checkpoint};
 use tribunal::record::{BatchBuilder, RecordBatch, restamp};
 use tribunal::sim::disk::PowerLuck;
 
+use tribunal_tests::fixtures::topic_config;
 use tribunal_tests::{Bench, cases};
 
 const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
@@ -89,10 +90,7 @@ struct Trial {
 
 impl Trial {
     fn new() -> Self {
-        let mut config = TopicConfig::of(Profile::Fast);
-        for (key, value) in [("segment.bytes", "1500"), ("index.interval.bytes", "100")] {
-            config.set(key, value).expect("a key of topics");
-        }
+        let config = topic_config(&[("segment.bytes", "1500"), ("index.interval.bytes", "100")]);
         let mut bench = Bench::new();
         let log = bench.turn(|cx| PartitionLog::create(PARTITION, config.clone(), cx)).expect("the disk is sound");
         Self { bench, log, config, epoch: LeaderEpoch(0), batches: Vec::new() }

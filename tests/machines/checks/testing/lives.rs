@@ -50,14 +50,11 @@ impl Cluster {
         let there = (0..).zip(self.log(broker)).filter(|(offset, _)| !self.is_gap(broker, *offset));
         let batches: Vec<_> = there.map(|(offset, (epoch, digest))| Self::batch(offset, *epoch, &[*digest])).collect();
         let recovery = RecoveryFacts {
-            partition: ORDERS,
-            start: Offset(0),
             end: Offset(end),
             high_watermark: Offset(end.min(self.high_watermark)),
-            was_clean: false,
-            torn_bytes: 0,
             epochs: self.epochs_of(broker),
             batches,
+            ..RecoveryFacts::of_nothing(ORDERS)
         };
         self.push(b(broker), LogFact::LogRecovered { recovery: Arc::new(recovery) });
     }
