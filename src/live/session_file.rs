@@ -10,9 +10,8 @@ use std::path::{Path, PathBuf};
 use xxhash_rust::xxh64::xxh64;
 
 use super::Live;
-use crate::error::StorageError;
 use crate::event::Event;
-use crate::event::canonical::{Field, unknown};
+use crate::event::canonical::{Field, tagged_union};
 use crate::sim::inputs::WorldInput;
 use crate::sim::world::World;
 use crate::time::Instant;
@@ -41,32 +40,7 @@ pub(super) enum SessionPart {
     },
 }
 
-impl Field for SessionPart {
-    fn put(&self, out: &mut Vec<u8>) {
-        match self {
-            Self::Input(input) => {
-                out.push(0);
-                input.put(out);
-            }
-            Self::Checks(values) => {
-                out.push(1);
-                values.put(out);
-            }
-            Self::End { text } => {
-                out.push(2);
-                text.put(out);
-            }
-        }
-    }
-    fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
-        match u8::take(input)? {
-            0 => WorldInput::take(input).map(Self::Input),
-            1 => Field::take(input).map(Self::Checks),
-            2 => Ok(Self::End { text: Field::take(input)? }),
-            tag => Err(unknown("part of a session", tag)),
-        }
-    }
-}
+tagged_union!(SessionPart, "part of a session", { 0 Input(input), 1 Checks(values), 2 End { text } });
 
 /// Returns the hash that a replay uses to compare an event with the recorded session. `buffer` is scratch space.
 pub(super) fn check_value(event: &Event, buffer: &mut Vec<u8>) -> u32 {

@@ -8,8 +8,7 @@
 use std::sync::Arc;
 
 use super::queue::EventQueue;
-use crate::error::StorageError;
-use crate::event::canonical::{Field, unknown};
+use crate::event::canonical::tagged_union;
 use crate::event::{ConnectionNumber, Fact, FaultIndex};
 use crate::ids::{CorrelationId, ProcessId};
 use crate::protocol::Request;
@@ -80,35 +79,16 @@ impl InputLog {
     }
 }
 
-macro_rules! inputs {
-    ($($tag:literal $name:ident { $($field:ident),* })*) => {
-        impl Field for WorldInput {
-            fn put(&self, out: &mut Vec<u8>) {
-                match self { $(Self::$name { $($field),* } => {
-                    out.push($tag);
-                    $($field.put(out);)*
-                })* }
-            }
-            fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
-                match u8::take(input)? {
-                    $($tag => Ok(Self::$name { $($field: Field::take(input)?),* }),)*
-                    tag => Err(unknown("input", tag)),
-                }
-            }
-        }
-    };
-}
-
-inputs! {
-    0 Entries { count }
-    1 Until { end, count }
-    2 Connect { client, server }
-    3 Send { connection, correlation, request }
-    4 Tell { client, fact }
-    5 HangUp { connection }
-    6 Grow { text, from }
-    7 EndFault { fault, at }
-    8 New { text, seed }
-    9 Call { connection, api }
-    10 LogIn { connection, identity, login }
-}
+tagged_union!(WorldInput, "input", {
+    0 Entries { count },
+    1 Until { end, count },
+    2 Connect { client, server },
+    3 Send { connection, correlation, request },
+    4 Tell { client, fact },
+    5 HangUp { connection },
+    6 Grow { text, from },
+    7 EndFault { fault, at },
+    8 New { text, seed },
+    9 Call { connection, api },
+    10 LogIn { connection, identity, login },
+});

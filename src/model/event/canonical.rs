@@ -68,6 +68,7 @@ macro_rules! newtypes {
         })*
     };
 }
+pub(crate) use newtypes;
 
 newtypes!(
     BrokerEpoch,
@@ -155,7 +156,35 @@ macro_rules! tagged_enum {
     };
 }
 
-pub use {record_fields, tagged_enum};
+/// Implements [`Field`] for an enum with data. A value is encoded as its variant's tag byte, followed by the variant's fields in the
+/// listed order. `$what` names the type in the error for an unknown tag.
+#[macro_export]
+#[doc(hidden)]
+macro_rules! tagged_union {
+    ($type:ident, $what:literal, { $($tag:literal $variant:ident $(($($item:ident),*))? $({ $($field:ident),* })?),* $(,)? }) => {
+        impl $crate::event::canonical::Field for $type {
+            fn put(&self, out: &mut Vec<u8>) {
+                match self { $(Self::$variant $(($($item),*))? $({ $($field),* })? => {
+                    out.push($tag);
+                    $($($crate::event::canonical::Field::put($item, out);)*)?
+                    $($($crate::event::canonical::Field::put($field, out);)*)?
+                })* }
+            }
+            fn take(input: &mut &[u8]) -> Result<Self, $crate::error::StorageError> {
+                match <u8 as $crate::event::canonical::Field>::take(input)? {
+                    $($tag => {
+                        $($(let $item = $crate::event::canonical::Field::take(input)?;)*)?
+                        $($(let $field = $crate::event::canonical::Field::take(input)?;)*)?
+                        Ok(Self::$variant $(($($item),*))? $({ $($field),* })?)
+                    })*
+                    tag => Err($crate::event::canonical::unknown($what, tag)),
+                }
+            }
+        }
+    };
+}
+
+pub use {record_fields, tagged_enum, tagged_union};
 
 record_fields!(TopicPartition { topic, partition });
 record_fields!(VoterKey { voter, directory });
@@ -417,31 +446,4 @@ fn part_at(number: u8) -> Result<Part, StorageError> {
     }
 }
 
-impl Field for ConfigResource {
-    fn put(&self, out: &mut Vec<u8>) {
-        match self {
-            Self::Topic(name) => {
-                out.push(0);
-                name.put(out);
-            }
-            Self::Broker(broker) => {
-                out.push(1);
-                broker.put(out);
-            }
-            Self::Cluster => out.push(2),
-            Self::Group(group) => {
-                out.push(3);
-                group.put(out);
-            }
-        }
-    }
-    fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
-        match u8::take(input)? {
-            0 => String::take(input).map(Self::Topic),
-            1 => BrokerId::take(input).map(Self::Broker),
-            2 => Ok(Self::Cluster),
-            3 => crate::event::GroupId::take(input).map(Self::Group),
-            tag => Err(unknown("configuration resource", tag)),
-        }
-    }
-}
+tagged_union!(ConfigResource, "configuration resource", { 0 Topic(name), 1 Broker(broker), 2 Cluster, 3 Group(group) });

@@ -1,12 +1,10 @@
 //! Fault injection events. Each event identifies a fault by its index in the run's fault list ([`super::RunFacts::faults`]).
 
-use std::fmt::{self, Formatter};
 use std::sync::Arc;
 
-use super::Names;
-use super::canonical::Field;
+use super::canonical::{Field, newtypes};
 use super::facts::facts;
-use super::text::{NamedDisplay, optional};
+use super::text::{named_display, optional};
 use crate::error::StorageError;
 use crate::ids::ProcessId;
 
@@ -49,17 +47,6 @@ impl FaultIndex {
     pub const FIRST_RANDOM: Self = Self(0x8000);
 }
 
-impl Field for FaultIndex {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.0.put(out);
-    }
-    fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
-        u16::take(input).map(Self)
-    }
-}
+newtypes!(FaultIndex);
 
-impl NamedDisplay for FaultIndex {
-    fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(&names.fault(*self))
-    }
-}
+named_display!(FaultIndex: |value, names| names.fault(*value));

@@ -1,13 +1,12 @@
 //! Network events, which cover connections and messages.
 
-use std::fmt::{self, Formatter};
 use std::sync::Arc;
 
-use super::canonical::{Field, record_fields, tagged_enum, unknown};
+use super::canonical::{Field, newtypes, record_fields, tagged_enum, unknown};
 use super::facts::facts;
 use super::fault::FaultIndex;
 use super::security::{DenialFacts, invalidity, shown};
-use super::text::{NamedDisplay, TextContext, api_phrase, counted, optional};
+use super::text::{TextContext, api_phrase, counted, named_display, optional};
 use super::{ApiKey, Fact, Names, event_at};
 use crate::error::{ErrorCode, StorageError};
 use crate::ids::{CorrelationId, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
@@ -163,14 +162,7 @@ impl MessageFacts {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ConnectionNumber(pub u32);
 
-impl Field for ConnectionNumber {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.0.put(out);
-    }
-    fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
-        u32::take(input).map(Self)
-    }
-}
+newtypes!(ConnectionNumber);
 
 /// The purpose of a connection. A client has one connection for each combination of server and purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -285,11 +277,7 @@ impl Field for Purpose {
     }
 }
 
-impl NamedDisplay for Purpose {
-    fn fmt(&self, _: &Names, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(self.text())
-    }
-}
+named_display!(Purpose: |value, _| value.text());
 
 /// The reason why a connection ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,10 +4,9 @@
 use std::fmt::{self, Formatter};
 use std::sync::Arc;
 
-use super::Names;
 use super::canonical::record_fields;
 use super::keys::readable;
-use super::text::NamedDisplay;
+use super::text::named_display;
 use crate::protocol::ApiKey;
 use crate::security::{Acl, Identity, Operation, ResourceKind};
 use crate::time::Duration;
@@ -45,22 +44,10 @@ impl fmt::Display for DenialFacts {
     }
 }
 
-impl NamedDisplay for DenialFacts {
-    fn fmt(&self, _: &Names, f: &mut Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
-    }
-}
-
-impl NamedDisplay for Acl {
-    fn fmt(&self, _: &Names, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(&shown(&self.to_string()))
-    }
-}
-
-impl NamedDisplay for Identity {
-    fn fmt(&self, _: &Names, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(&shown(&self.principal))
-    }
+named_display! {
+    DenialFacts: |value, _| value,
+    Acl: |value, _| shown(&value.to_string()),
+    Identity: |value, _| shown(&value.principal),
 }
 
 /// Describes why a certificate or token is invalid. `off_ms` is the time since it expired or, if negative, the time until it becomes

@@ -118,6 +118,19 @@ pub(crate) trait NamedDisplay {
     fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result;
 }
 
+/// Implements [`NamedDisplay`] for each type from an expression that implements `Display`.
+macro_rules! named_display {
+    ($($type:ty: |$value:ident, $names:pat_param| $text:expr),* $(,)?) => {
+        $(impl $crate::event::text::NamedDisplay for $type {
+            fn fmt(&self, $names: &$crate::event::Names, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                let $value = self;
+                write!(f, "{}", $text)
+            }
+        })*
+    };
+}
+pub(super) use named_display;
+
 macro_rules! as_displayed {
     ($($type:ty),* $(,)?) => {
         $(impl NamedDisplay for $type {
@@ -153,54 +166,15 @@ impl<T: NamedDisplay> NamedDisplay for Arc<T> {
     }
 }
 
-/// Formats the epoch as `epoch 3`.
-impl NamedDisplay for LeaderEpoch {
-    fn fmt(&self, _: &Names, f: &mut Formatter<'_>) -> fmt::Result {
-        write!(f, "epoch {}", self.0)
-    }
-}
-
-impl NamedDisplay for ErrorCode {
-    fn fmt(&self, _: &Names, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-impl NamedDisplay for ProcessId {
-    fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(&names.process(*self))
-    }
-}
-
-/// Formats the identity as `producer 7 in epoch 3`.
-impl NamedDisplay for ProducerIdentity {
-    fn fmt(&self, _: &Names, f: &mut Formatter<'_>) -> fmt::Result {
-        write!(f, "producer {} in epoch {}", self.id, self.epoch)
-    }
-}
-
-impl NamedDisplay for TopicId {
-    fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(&names.topic(*self))
-    }
-}
-
-impl NamedDisplay for TopicPartition {
-    fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(&names.partition(*self))
-    }
-}
-
-impl NamedDisplay for FilePath {
-    fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(&names.message(&self.to_string()))
-    }
-}
-
-impl NamedDisplay for Vec<String> {
-    fn fmt(&self, _: &Names, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.join(", "))
-    }
+named_display! {
+    LeaderEpoch: |value, _| format_args!("epoch {}", value.0),
+    ErrorCode: |value, _| value.name(),
+    ProcessId: |value, names| names.process(*value),
+    ProducerIdentity: |value, _| format_args!("producer {} in epoch {}", value.id, value.epoch),
+    TopicId: |value, names| names.topic(*value),
+    TopicPartition: |value, names| names.partition(*value),
+    FilePath: |value, names| names.message(&value.to_string()),
+    Vec<String>: |value, _| value.join(", "),
 }
 
 /// Lists up to six partitions by name. A longer list is shown as a count.

@@ -1,8 +1,8 @@
 //! CreateTopics (API 19). A client sends the request to any broker, which forwards it to the controller (KIP-590).
 
+use super::describe::describes;
 use super::refusal::refused;
 use crate::error::ErrorCode;
-use crate::event::MessageFacts;
 use crate::event::canonical::record_fields;
 use crate::ids::{BrokerId, TopicId};
 use crate::time::Duration;
@@ -41,15 +41,9 @@ pub struct CreatedTopic {
     pub result: Result<TopicId, ErrorCode>,
 }
 
-impl CreateTopicsRequest {
-    #[allow(clippy::unused_self, reason = "every payload implements `describe`, but this payload has no fields to report")]
-    pub(super) fn describe(&self, _facts: &mut MessageFacts) {}
-}
-
-impl CreateTopicsResponse {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.error = self.topics.iter().find_map(|topic| topic.result.as_ref().err().copied());
-    }
+describes! {
+    CreateTopicsRequest: |_| {},
+    CreateTopicsResponse: |response| { error: response.topics.iter().find_map(|topic| topic.result.as_ref().err().copied()) },
 }
 
 refused! {

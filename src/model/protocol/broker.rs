@@ -1,11 +1,11 @@
 //! BrokerRegistration (API 62) and BrokerHeartbeat (API 63) (KIP-631).
 
+use super::describe::describes;
 use super::refusal::refused;
 use crate::event::canonical::record_fields;
 use std::sync::Arc;
 
 use crate::error::ErrorCode;
-use crate::event::MessageFacts;
 use crate::ids::{BrokerEpoch, BrokerId, Incarnation, Offset, TopicPartition};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,27 +54,11 @@ pub struct BrokerHeartbeatResponse {
     pub should_shut_down: bool,
 }
 
-impl BrokerRegistrationRequest {
-    #[allow(clippy::unused_self, reason = "every payload implements `describe`, but this payload has no fields to report")]
-    pub(super) fn describe(&self, _facts: &mut MessageFacts) {}
-}
-
-impl BrokerRegistrationResponse {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.error = self.result.err();
-    }
-}
-
-impl BrokerHeartbeatRequest {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.offset = Some(self.current_metadata_offset);
-    }
-}
-
-impl BrokerHeartbeatResponse {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.error = self.error;
-    }
+describes! {
+    BrokerRegistrationRequest: |_| {},
+    BrokerRegistrationResponse: |response| { error: response.result.err() },
+    BrokerHeartbeatRequest: |request| { offset: Some(request.current_metadata_offset) },
+    BrokerHeartbeatResponse: |response| { error: response.error },
 }
 
 refused! {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::SnapshotId;
+use super::describe::describes;
 use crate::config::IsolationLevel;
 use crate::error::ErrorCode;
 use crate::event::MessageFacts;
@@ -129,11 +130,11 @@ impl FetchedPartition {
     }
 }
 
-impl FetchRequest {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.partition = self.partitions.first().map(|item| item.partition);
-        facts.offset = self.partitions.first().map(|item| item.fetch_offset);
-    }
+describes! {
+    FetchRequest: |request| {
+        partition: request.partitions.first().map(|item| item.partition),
+        offset: request.partitions.first().map(|item| item.fetch_offset),
+    },
 }
 
 impl FetchResponse {

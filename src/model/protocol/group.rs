@@ -7,11 +7,12 @@
 use super::refusal::refused;
 use crate::error::ErrorCode;
 use crate::event::canonical::{record_fields, tagged_enum};
-use crate::event::{GroupId, GroupKind, GroupState, InstanceId, MemberId, MessageFacts};
+use crate::event::{GroupId, GroupKind, GroupState, InstanceId, MemberId};
 use crate::ids::{BrokerId, TopicPartition};
 use crate::time::Duration;
 
 use super::NamedPartition;
+use super::describe::describes;
 
 /// The type of coordinator to look up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -257,41 +258,29 @@ pub struct DeleteGroupsResponse {
     pub groups: Vec<(GroupId, Option<ErrorCode>)>,
 }
 
-macro_rules! describes_error {
-    ($($type:ident: $error:expr),* $(,)?) => {
-        $(impl $type {
-            /// Extracts the first error in the message, which the trace reports.
-            const ERROR: fn(&Self) -> Option<ErrorCode> = $error;
-
-            pub(super) fn describe(&self, facts: &mut MessageFacts) {
-                facts.error = (Self::ERROR)(self);
-            }
-        })*
-    };
-}
-pub(super) use describes_error;
-
-describes_error! {
-    FindCoordinatorRequest: |_| None,
-    FindCoordinatorResponse: |response| response.coordinators.iter().find_map(|(_, result)| result.err()),
-    JoinGroupRequest: |_| None,
-    JoinGroupResponse: |response| response.error,
-    SyncGroupRequest: |_| None,
-    SyncGroupResponse: |response| response.error,
-    HeartbeatRequest: |_| None,
-    HeartbeatResponse: |response| response.error,
-    LeaveGroupRequest: |_| None,
-    LeaveGroupResponse: |response| response.error.or_else(|| response.members.iter().find_map(|(_, error)| *error)),
-    ConsumerGroupHeartbeatRequest: |_| None,
-    ConsumerGroupHeartbeatResponse: |response| response.error,
-    DescribeGroupsRequest: |_| None,
-    DescribeGroupsResponse: |response| response.groups.iter().find_map(|(_, result)| result.as_ref().err().copied()),
-    ConsumerGroupDescribeRequest: |_| None,
-    ConsumerGroupDescribeResponse: |response| response.groups.iter().find_map(|(_, result)| result.as_ref().err().copied()),
-    ListGroupsRequest: |_| None,
-    ListGroupsResponse: |response| response.error,
-    DeleteGroupsRequest: |_| None,
-    DeleteGroupsResponse: |response| response.groups.iter().find_map(|(_, error)| *error),
+describes! {
+    FindCoordinatorRequest: |_| {},
+    FindCoordinatorResponse: |response| { error: response.coordinators.iter().find_map(|(_, result)| result.err()) },
+    JoinGroupRequest: |_| {},
+    JoinGroupResponse: |response| { error: response.error },
+    SyncGroupRequest: |_| {},
+    SyncGroupResponse: |response| { error: response.error },
+    HeartbeatRequest: |_| {},
+    HeartbeatResponse: |response| { error: response.error },
+    LeaveGroupRequest: |_| {},
+    LeaveGroupResponse: |response| { error: response.error.or_else(|| response.members.iter().find_map(|(_, error)| *error)) },
+    ConsumerGroupHeartbeatRequest: |_| {},
+    ConsumerGroupHeartbeatResponse: |response| { error: response.error },
+    DescribeGroupsRequest: |_| {},
+    DescribeGroupsResponse: |response| { error: response.groups.iter().find_map(|(_, result)| result.as_ref().err().copied()) },
+    ConsumerGroupDescribeRequest: |_| {},
+    ConsumerGroupDescribeResponse: |response| {
+        error: response.groups.iter().find_map(|(_, result)| result.as_ref().err().copied()),
+    },
+    ListGroupsRequest: |_| {},
+    ListGroupsResponse: |response| { error: response.error },
+    DeleteGroupsRequest: |_| {},
+    DeleteGroupsResponse: |response| { error: response.groups.iter().find_map(|(_, error)| *error) },
 }
 
 refused! {

@@ -2,11 +2,11 @@
 //! *next* record to read.
 
 use super::NamedPartition;
-use super::group::describes_error;
+use super::describe::describes;
 use super::refusal::refused;
 use crate::error::ErrorCode;
 use crate::event::canonical::record_fields;
-use crate::event::{GroupId, InstanceId, MemberId, MessageFacts};
+use crate::event::{GroupId, InstanceId, MemberId};
 use crate::ids::{LeaderEpoch, Offset};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,13 +97,15 @@ pub struct OffsetDeleteResponse {
     pub partitions: Vec<(NamedPartition, Option<ErrorCode>)>,
 }
 
-describes_error! {
-    OffsetCommitRequest: |_| None,
-    OffsetCommitResponse: |response| response.partitions.iter().find_map(|(_, error)| *error),
-    OffsetFetchRequest: |_| None,
-    OffsetFetchResponse: |response| response.error.or_else(|| response.partitions.iter().find_map(|fetched| fetched.error)),
-    OffsetDeleteRequest: |_| None,
-    OffsetDeleteResponse: |response| response.error.or_else(|| response.partitions.iter().find_map(|(_, error)| *error)),
+describes! {
+    OffsetCommitRequest: |_| {},
+    OffsetCommitResponse: |response| { error: response.partitions.iter().find_map(|(_, error)| *error) },
+    OffsetFetchRequest: |_| {},
+    OffsetFetchResponse: |response| {
+        error: response.error.or_else(|| response.partitions.iter().find_map(|fetched| fetched.error)),
+    },
+    OffsetDeleteRequest: |_| {},
+    OffsetDeleteResponse: |response| { error: response.error.or_else(|| response.partitions.iter().find_map(|(_, error)| *error)) },
 }
 
 refused! {

@@ -1,5 +1,6 @@
 //! Metadata (API 3), which returns topics, partitions and leaders from the responding broker's view of the metadata log.
 
+use super::describe::describes;
 use super::refusal::refused;
 use crate::error::ErrorCode;
 use crate::event::MessageFacts;
@@ -53,9 +54,8 @@ pub struct MetadataPartition {
     pub last_known_elr: BrokerSet,
 }
 
-impl MetadataRequest {
-    #[allow(clippy::unused_self, reason = "every payload implements `describe`, but this payload has no fields to report")]
-    pub(super) fn describe(&self, _facts: &mut MessageFacts) {}
+describes! {
+    MetadataRequest: |_| {},
 }
 
 impl MetadataResponse {

@@ -6,6 +6,7 @@
 mod admin;
 mod broker;
 mod canonical;
+mod describe;
 mod fetch;
 mod group;
 mod group_offsets;

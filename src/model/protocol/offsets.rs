@@ -1,8 +1,8 @@
 //! ListOffsets (API 2), which finds offsets by position or timestamp, and OffsetForLeaderEpoch (API 23).
 
+use super::describe::describes;
 use super::refusal::refused;
 use crate::error::ErrorCode;
-use crate::event::MessageFacts;
 use crate::event::canonical::record_fields;
 use crate::ids::{LeaderEpoch, Offset, TopicPartition};
 use crate::time::Timestamp;
@@ -94,32 +94,19 @@ pub struct EndOffset {
     pub end_offset: Option<Offset>,
 }
 
-impl ListOffsetsRequest {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.partition = self.partitions.first().map(|item| item.partition);
-    }
-}
-
-impl ListOffsetsResponse {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.partition = self.partitions.first().map(|item| item.partition);
-        facts.offset = self.partitions.first().and_then(|item| item.offset);
-        facts.error = self.partitions.iter().find_map(|item| item.error);
-    }
-}
-
-impl OffsetForLeaderEpochRequest {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.partition = self.partitions.first().map(|item| item.partition);
-    }
-}
-
-impl OffsetForLeaderEpochResponse {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.partition = self.partitions.first().map(|item| item.partition);
-        facts.offset = self.partitions.first().and_then(|item| item.end_offset);
-        facts.error = self.partitions.iter().find_map(|item| item.error);
-    }
+describes! {
+    ListOffsetsRequest: |request| { partition: request.partitions.first().map(|item| item.partition) },
+    ListOffsetsResponse: |response| {
+        partition: response.partitions.first().map(|item| item.partition),
+        offset: response.partitions.first().and_then(|item| item.offset),
+        error: response.partitions.iter().find_map(|item| item.error),
+    },
+    OffsetForLeaderEpochRequest: |request| { partition: request.partitions.first().map(|item| item.partition) },
+    OffsetForLeaderEpochResponse: |response| {
+        partition: response.partitions.first().map(|item| item.partition),
+        offset: response.partitions.first().and_then(|item| item.end_offset),
+        error: response.partitions.iter().find_map(|item| item.error),
+    },
 }
 
 refused! {

@@ -3,6 +3,7 @@
 //! AllocateProducerIds (67), which brokers send. Brokers forward all admin requests except DeleteRecords and DescribeConfigs to the
 //! controller (KIP-590).
 
+use super::describe::describes;
 use super::refusal::refused;
 use crate::event::canonical::{record_fields, tagged_enum};
 use std::fmt;
@@ -231,43 +232,19 @@ answers_by_item! {
     UpdateFeaturesResponse,
 }
 
-macro_rules! describe_nothing {
-    ($($request:ident),* $(,)?) => {
-        $(impl $request {
-            #[allow(clippy::unused_self, reason = "every payload implements `describe`, but this payload has no fields to report")]
-            pub(super) fn describe(&self, _facts: &mut MessageFacts) {}
-        })*
-    };
-}
-
-describe_nothing!(
-    DeleteTopicsRequest,
-    CreatePartitionsRequest,
-    IncrementalAlterConfigsRequest,
-    DescribeConfigsRequest,
-    AlterPartitionReassignmentsRequest,
-    ElectLeadersRequest,
-    UpdateFeaturesRequest,
-    DeleteRecordsRequest,
-    AllocateProducerIdsRequest,
-);
-
-impl DescribeConfigsResponse {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.error = self.result.as_ref().err().copied();
-    }
-}
-
-impl DeleteRecordsResponse {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.error = self.partitions.iter().find_map(|(_, result)| result.err());
-    }
-}
-
-impl AllocateProducerIdsResponse {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.error = self.result.err();
-    }
+describes! {
+    DescribeConfigsResponse: |response| { error: response.result.as_ref().err().copied() },
+    DeleteRecordsResponse: |response| { error: response.partitions.iter().find_map(|(_, result)| result.err()) },
+    AllocateProducerIdsResponse: |response| { error: response.result.err() },
+    DeleteTopicsRequest: |_| {},
+    CreatePartitionsRequest: |_| {},
+    IncrementalAlterConfigsRequest: |_| {},
+    DescribeConfigsRequest: |_| {},
+    AlterPartitionReassignmentsRequest: |_| {},
+    ElectLeadersRequest: |_| {},
+    UpdateFeaturesRequest: |_| {},
+    DeleteRecordsRequest: |_| {},
+    AllocateProducerIdsRequest: |_| {},
 }
 
 refused! {

@@ -1,8 +1,8 @@
 //! AlterPartition (API 56), which a leader uses to propose an ISR change to the controller (KIP-497, KIP-841, KIP-903).
 
+use super::describe::describes;
 use super::refusal::refused;
 use crate::error::ErrorCode;
-use crate::event::MessageFacts;
 use crate::event::canonical::record_fields;
 use crate::ids::{BrokerEpoch, BrokerId, BrokerSet, LeaderEpoch, PartitionEpoch, TopicPartition};
 
@@ -57,17 +57,12 @@ pub struct AlteredState {
     pub partition_epoch: PartitionEpoch,
 }
 
-impl AlterPartitionRequest {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.partition = self.partitions.first().map(|item| item.partition);
-    }
-}
-
-impl AlterPartitionResponse {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.partition = self.partitions.first().map(|item| item.partition);
-        facts.error = self.error.or_else(|| self.partitions.iter().find_map(|item| item.result.err()));
-    }
+describes! {
+    AlterPartitionRequest: |request| { partition: request.partitions.first().map(|item| item.partition) },
+    AlterPartitionResponse: |response| {
+        partition: response.partitions.first().map(|item| item.partition),
+        error: response.error.or_else(|| response.partitions.iter().find_map(|item| item.result.err())),
+    },
 }
 
 refused! {

@@ -5,11 +5,12 @@ use crate::event::canonical::{Field, put_flagged, record_fields, take_flagged};
 use bytes::Bytes;
 
 use crate::error::{ErrorCode, StorageError};
-use crate::event::{Acks, MessageFacts, TransactionalId};
+use crate::event::{Acks, TransactionalId};
 use crate::ids::{Offset, TopicPartition};
 use crate::time::{Duration, Timestamp};
 
 use super::LeaderIdAndEpoch;
+use super::describe::describes;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProduceRequest {
@@ -51,19 +52,16 @@ pub struct ProducedPartition {
     pub current_leader: Option<LeaderIdAndEpoch>,
 }
 
-impl ProduceRequest {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.partition = self.partitions.first().map(|item| item.partition);
-        facts.batches = u16::try_from(self.partitions.len()).unwrap_or(u16::MAX);
-    }
-}
-
-impl ProduceResponse {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.partition = self.partitions.first().map(|item| item.partition);
-        facts.offset = self.partitions.first().and_then(|item| item.result.ok());
-        facts.error = self.partitions.iter().find_map(|item| item.result.err());
-    }
+describes! {
+    ProduceRequest: |request| {
+        partition: request.partitions.first().map(|item| item.partition),
+        batches: u16::try_from(request.partitions.len()).unwrap_or(u16::MAX),
+    },
+    ProduceResponse: |response| {
+        partition: response.partitions.first().map(|item| item.partition),
+        offset: response.partitions.first().and_then(|item| item.result.ok()),
+        error: response.partitions.iter().find_map(|item| item.result.err()),
+    },
 }
 
 refused! {

@@ -1,9 +1,10 @@
 //! InitProducerId (API 22), which assigns a producer id and epoch to an idempotent producer.
 
+use super::describe::describes;
 use super::refusal::refused;
 use crate::error::ErrorCode;
+use crate::event::TransactionalId;
 use crate::event::canonical::record_fields;
-use crate::event::{MessageFacts, TransactionalId};
 use crate::ids::ProducerIdentity;
 use crate::time::Duration;
 
@@ -25,15 +26,9 @@ pub struct InitProducerIdResponse {
     pub result: Result<ProducerIdentity, ErrorCode>,
 }
 
-impl InitProducerIdRequest {
-    #[allow(clippy::unused_self, reason = "every payload implements `describe`, but this payload has no fields to report")]
-    pub(super) fn describe(&self, _facts: &mut MessageFacts) {}
-}
-
-impl InitProducerIdResponse {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.error = self.result.err();
-    }
+describes! {
+    InitProducerIdRequest: |_| {},
+    InitProducerIdResponse: |response| { error: response.result.err() },
 }
 
 refused! {

@@ -1,12 +1,12 @@
 //! Metadata quorum APIs: Vote (API 52), BeginQuorumEpoch (53), EndQuorumEpoch (54), DescribeQuorum (55), FetchSnapshot (59), and
 //! the voter change APIs (80 to 82). Source: KIP-595, KIP-630, KIP-642, KIP-853, KIP-996.
 
+use super::describe::describes;
 use super::refusal::refused;
 use crate::event::canonical::record_fields;
 use bytes::Bytes;
 
 use crate::error::ErrorCode;
-use crate::event::MessageFacts;
 use crate::ids::{LeaderEpoch, Offset, ProcessId, VoterKey};
 use crate::time::Timestamp;
 
@@ -176,72 +176,23 @@ pub struct RemoveRaftVoterResponse(pub VoterChangeResponse);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UpdateRaftVoterResponse(pub VoterChangeResponse);
 
-macro_rules! describe_nothing {
-    ($($request:ident),*) => {
-        $(impl $request {
-            #[allow(clippy::unused_self, reason = "every payload implements `describe`, but this payload has no fields to report")]
-            pub(super) fn describe(&self, _facts: &mut MessageFacts) {}
-        })*
-    };
-}
-
-describe_nothing!(
-    BeginQuorumEpochRequest,
-    EndQuorumEpochRequest,
-    DescribeQuorumRequest,
-    AddRaftVoterRequest,
-    RemoveRaftVoterRequest,
-    UpdateRaftVoterRequest
-);
-
-macro_rules! describe_error {
-    ($($response:ident),*) => {
-        $(impl $response {
-            pub(super) fn describe(&self, facts: &mut MessageFacts) {
-                facts.error = self.0.error;
-            }
-        })*
-    };
-}
-
-describe_error!(
-    BeginQuorumEpochResponse,
-    EndQuorumEpochResponse,
-    AddRaftVoterResponse,
-    RemoveRaftVoterResponse,
-    UpdateRaftVoterResponse
-);
-
-impl VoteRequest {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.offset = Some(self.last_offset);
-    }
-}
-
-impl VoteResponse {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.error = self.error;
-    }
-}
-
-impl FetchSnapshotRequest {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.offset = Some(self.snapshot.end);
-    }
-}
-
-impl FetchSnapshotResponse {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.offset = Some(self.snapshot.end);
-        facts.error = self.error;
-    }
-}
-
-impl DescribeQuorumResponse {
-    pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        facts.offset = Some(self.high_watermark);
-        facts.error = self.error;
-    }
+describes! {
+    VoteRequest: |request| { offset: Some(request.last_offset) },
+    VoteResponse: |response| { error: response.error },
+    FetchSnapshotRequest: |request| { offset: Some(request.snapshot.end) },
+    FetchSnapshotResponse: |response| { offset: Some(response.snapshot.end), error: response.error },
+    DescribeQuorumResponse: |response| { offset: Some(response.high_watermark), error: response.error },
+    BeginQuorumEpochRequest: |_| {},
+    EndQuorumEpochRequest: |_| {},
+    DescribeQuorumRequest: |_| {},
+    AddRaftVoterRequest: |_| {},
+    RemoveRaftVoterRequest: |_| {},
+    UpdateRaftVoterRequest: |_| {},
+    BeginQuorumEpochResponse: |response| { error: response.0.error },
+    EndQuorumEpochResponse: |response| { error: response.0.error },
+    AddRaftVoterResponse: |response| { error: response.0.error },
+    RemoveRaftVoterResponse: |response| { error: response.0.error },
+    UpdateRaftVoterResponse: |response| { error: response.0.error },
 }
 
 refused! {

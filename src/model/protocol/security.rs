@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
-use super::group::describes_error;
+use super::describe::describes;
 use super::refusal::{Refusable, refused};
 use super::{ApiKey, ItemsDone, Request, Response};
 use crate::error::{ErrorCode, StorageError};
 use crate::event::MessageFacts;
-use crate::event::canonical::{Field, record_fields, tagged_enum, unknown};
+use crate::event::canonical::{Field, newtypes, record_fields, tagged_enum, tagged_union, unknown};
 use crate::security::{
     Access, Acl, AclFilter, Credential, Identity, Login, NameMatch, Operation, ResourceKind, ScramMechanism, Secret,
 };
@@ -83,16 +83,16 @@ pub struct EnvelopeRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EnvelopeResponse;
 
-describes_error! {
-    DescribeAclsRequest: |_| None,
-    DescribeAclsResponse: |response| response.result.as_ref().err().copied(),
-    CreateAclsRequest: |_| None,
-    CreateAclsResponse: |response| response.0.first_error(),
-    DeleteAclsRequest: |_| None,
-    DeleteAclsResponse: |response| response.result.as_ref().err().copied(),
-    AlterUserScramCredentialsRequest: |_| None,
-    AlterUserScramCredentialsResponse: |response| response.0.first_error(),
-    EnvelopeResponse: |_| None,
+describes! {
+    DescribeAclsRequest: |_| {},
+    DescribeAclsResponse: |response| { error: response.result.as_ref().err().copied() },
+    CreateAclsRequest: |_| {},
+    CreateAclsResponse: |response| { error: response.0.first_error() },
+    DeleteAclsRequest: |_| {},
+    DeleteAclsResponse: |response| { error: response.result.as_ref().err().copied() },
+    AlterUserScramCredentialsRequest: |_| {},
+    AlterUserScramCredentialsResponse: |response| { error: response.0.first_error() },
+    EnvelopeResponse: |_| {},
 }
 
 impl EnvelopeRequest {
@@ -143,42 +143,9 @@ impl Field for EnvelopeRequest {
     }
 }
 
-impl Field for Secret {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.0.put(out);
-    }
-    fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
-        u32::take(input).map(Self)
-    }
-}
+newtypes!(Secret);
 
-impl Field for Login {
-    fn put(&self, out: &mut Vec<u8>) {
-        match self {
-            Self::Anonymous => out.push(0),
-            Self::Certificate => out.push(1),
-            Self::Password(mechanism, secret) => {
-                out.push(2);
-                (*mechanism, *secret).put(out);
-            }
-            Self::Token => out.push(3),
-            Self::BadToken { off_ms } => {
-                out.push(4);
-                off_ms.put(out);
-            }
-        }
-    }
-    fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
-        match u8::take(input)? {
-            0 => Ok(Self::Anonymous),
-            1 => Ok(Self::Certificate),
-            2 => Ok(Self::Password(Field::take(input)?, Field::take(input)?)),
-            3 => Ok(Self::Token),
-            4 => Ok(Self::BadToken { off_ms: Field::take(input)? }),
-            tag => Err(unknown("login", tag)),
-        }
-    }
-}
+tagged_union!(Login, "login", { 0 Anonymous, 1 Certificate, 2 Password(mechanism, secret), 3 Token, 4 BadToken { off_ms } });
 
 macro_rules! by_number {
     ($($type:ident),*) => {

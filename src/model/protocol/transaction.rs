@@ -3,12 +3,12 @@
 //!
 //! Kafka differs: in Kafka, one AddPartitionsToTxn request can cover several transactions.
 
-use super::group::describes_error;
+use super::describe::describes;
 use super::refusal::refused;
 use super::{NamedPartition, OffsetToCommit};
 use crate::error::{ErrorCode, StorageError};
 use crate::event::canonical::{Field, put_flagged, record_fields, take_flagged, unknown};
-use crate::event::{GroupId, InstanceId, MemberId, MessageFacts, TransactionFacts, TransactionState, TransactionalId};
+use crate::event::{GroupId, InstanceId, MemberId, TransactionFacts, TransactionState, TransactionalId};
 use crate::ids::{Offset, ProducerIdentity, Sequence, TopicPartition};
 use crate::time::Timestamp;
 
@@ -156,41 +156,34 @@ pub struct ListTransactionsResponse {
     pub transactions: Vec<(TransactionalId, ProducerIdentity, TransactionState)>,
 }
 
-describes_error! {
-    AddOffsetsToTxnRequest: |_| None,
-    AddOffsetsToTxnResponse: |response| response.error,
-    EndTxnRequest: |_| None,
-    EndTxnResponse: |response| response.result.err(),
-    TxnOffsetCommitRequest: |_| None,
-    TxnOffsetCommitResponse: |response| response.partitions.iter().find_map(|(_, error)| *error),
-    DescribeTransactionsRequest: |_| None,
-    DescribeTransactionsResponse: |response| response.transactions.iter().find_map(|(_, result)| result.as_ref().err().copied()),
-    ListTransactionsRequest: |_| None,
-    ListTransactionsResponse: |response| response.error,
-}
-
-/// Implements `describe` for messages that list partitions. The trace reports the first partition.
-macro_rules! describes_partitions {
-    ($($type:ident: $partition:expr, $error:expr);* $(;)?) => {
-        $(impl $type {
-            pub(super) fn describe(&self, facts: &mut MessageFacts) {
-                let (partition, error): (fn(&Self) -> Option<TopicPartition>, fn(&Self) -> Option<ErrorCode>) = ($partition, $error);
-                (facts.partition, facts.error) = (partition(self), error(self));
-            }
-        })*
-    };
-}
-
-describes_partitions! {
-    AddPartitionsToTxnRequest: |request| request.partitions.first().copied(), |_| None;
-    AddPartitionsToTxnResponse: |response| response.partitions.first().map(|(partition, _)| *partition),
-        |response| response.partitions.iter().find_map(|(_, error)| *error);
-    WriteTxnMarkersRequest: |request| request.partitions().next(), |_| None;
-    WriteTxnMarkersResponse: |response| response.partitions.first().map(|(partition, _)| *partition),
-        |response| response.partitions.iter().find_map(|(_, error)| *error);
-    DescribeProducersRequest: |request| request.partitions.first().copied(), |_| None;
-    DescribeProducersResponse: |response| response.partitions.first().map(|(partition, _)| *partition),
-        |response| response.partitions.iter().find_map(|(_, result)| result.as_ref().err().copied());
+describes! {
+    AddOffsetsToTxnRequest: |_| {},
+    AddOffsetsToTxnResponse: |response| { error: response.error },
+    EndTxnRequest: |_| {},
+    EndTxnResponse: |response| { error: response.result.err() },
+    TxnOffsetCommitRequest: |_| {},
+    TxnOffsetCommitResponse: |response| { error: response.partitions.iter().find_map(|(_, error)| *error) },
+    DescribeTransactionsRequest: |_| {},
+    DescribeTransactionsResponse: |response| {
+        error: response.transactions.iter().find_map(|(_, result)| result.as_ref().err().copied()),
+    },
+    ListTransactionsRequest: |_| {},
+    ListTransactionsResponse: |response| { error: response.error },
+    AddPartitionsToTxnRequest: |request| { partition: request.partitions.first().copied() },
+    AddPartitionsToTxnResponse: |response| {
+        partition: response.partitions.first().map(|(partition, _)| *partition),
+        error: response.partitions.iter().find_map(|(_, error)| *error),
+    },
+    WriteTxnMarkersRequest: |request| { partition: request.partitions().next() },
+    WriteTxnMarkersResponse: |response| {
+        partition: response.partitions.first().map(|(partition, _)| *partition),
+        error: response.partitions.iter().find_map(|(_, error)| *error),
+    },
+    DescribeProducersRequest: |request| { partition: request.partitions.first().copied() },
+    DescribeProducersResponse: |response| {
+        partition: response.partitions.first().map(|(partition, _)| *partition),
+        error: response.partitions.iter().find_map(|(_, result)| result.as_ref().err().copied()),
+    },
 }
 
 refused! {

@@ -20,7 +20,7 @@ use bytes::Bytes;
 
 use tribunal_model::error::StorageError;
 use tribunal_model::event::PartitionFacts;
-use tribunal_model::event::canonical::{Field, record_fields, unknown};
+use tribunal_model::event::canonical::{Field, record_fields, tagged_union, unknown};
 use tribunal_model::ids::{BrokerEpoch, BrokerId, BrokerSet, Incarnation, ProducerId, TopicId, TopicPartition};
 use tribunal_model::protocol::{ConfigResource, CredentialChange};
 use tribunal_model::security::Acl;
@@ -211,26 +211,7 @@ impl PartitionChange {
     }
 }
 
-impl Field for NewLeader {
-    fn put(&self, out: &mut Vec<u8>) {
-        match self {
-            Self::Same => out.push(0),
-            Self::NoLeader => out.push(1),
-            Self::Broker(broker) => {
-                out.push(2);
-                broker.put(out);
-            }
-        }
-    }
-    fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
-        match u8::take(input)? {
-            0 => Ok(Self::Same),
-            1 => Ok(Self::NoLeader),
-            2 => BrokerId::take(input).map(Self::Broker),
-            tag => Err(unknown("new leader", tag)),
-        }
-    }
-}
+tagged_union!(NewLeader, "new leader", { 0 Same, 1 NoLeader, 2 Broker(broker) });
 
 impl MetadataRecord {
     /// Encodes this metadata record as the value of a log record.
