@@ -21,16 +21,13 @@ use super::{Env, Service, logs, panics};
 use crate::context::{ClientCall, ClientNotice, ClientReply, Disconnection, DisconnectionCause, ServiceCall, ServiceReply};
 use crate::ids::{Incarnation, ProcessId};
 use crate::scenario::Scenario;
+use crate::sim::host::sender::EventSender;
 use crate::sim::host::{HostKind, Observer, RunOptions, RunSummary, summary};
 use crate::sim::world::{LocatedEvent, World};
 use crate::time::{Duration, Instant};
 
 /// The time at which services start even if the scenario's topics do not exist yet. A fault can prevent topics from being created.
 const BEGIN_BY: Instant = Instant(10_000_000);
-/// The number of events in each batch sent to the caller.
-const BATCH: usize = 1_024;
-/// The maximum number of event batches queued for the caller.
-const BATCHES: usize = 16;
 /// A service counts as stuck if it does not yield for this many consecutive watchdog checks. The watchdog runs once per second.
 const PATIENCE: usize = 10;
 const LOOK_EVERY: std::time::Duration = std::time::Duration::from_secs(1);
@@ -112,27 +109,10 @@ enum PauseReason {
     Over,
 }
 
-/// Sends events to the caller in batches.
-struct EventSender {
-    batch: Vec<LocatedEvent>,
-    channel: SyncSender<Vec<LocatedEvent>>,
-}
-
-impl EventSender {
-    fn take(&mut self, world: &mut World, all: bool) {
-        world.take_events(&mut self.batch);
-        if self.batch.len() >= BATCH || all {
-            let batch = std::mem::replace(&mut self.batch, Vec::with_capacity(BATCH + 64));
-            // Sending fails only if the caller has panicked, and the caller reports its own panic.
-            self.channel.send(batch).ok();
-        }
-    }
-}
-
 /// Runs a scenario with its services.
 pub(super) fn run(scenario: &Scenario, options: &RunOptions, programs: Programs, observe: Observer<'_>) -> ServiceRun {
     panics::install_hook();
-    let (channel, batches) = sync_channel(BATCHES);
+    let (events, batches) = EventSender::channel();
     let running = Arc::<Mutex<ActiveService>>::default();
     let (scenario, options, watched) = (scenario.clone(), options.clone(), Arc::clone(&running));
     let (result, results) = sync_channel(1);
@@ -140,7 +120,7 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, programs: Programs,
     #[allow(clippy::disallowed_methods, reason = "this host runs each simulation on a dedicated thread")]
     let thread = std::thread::spawn(move || {
         let clock = SystemClock::new(options.seed);
-        let ran = clock.enter(|| logs::captured(|| Host::run(&scenario, &options, programs, &clock, channel, watched)));
+        let ran = clock.enter(|| logs::captured(|| Host::run(&scenario, &options, programs, &clock, events, watched)));
         result.send(ran).ok();
     });
     if let Some(name) = watch(&batches, &running, observe) {
@@ -192,7 +172,7 @@ impl Host {
         options: &RunOptions,
         Programs { services, dependencies, grace_period }: Programs,
         clock: &SystemClock,
-        channel: SyncSender<Vec<LocatedEvent>>,
+        events: EventSender,
         progress: Arc<Mutex<ActiveService>>,
     ) -> ServiceRun {
         let process_of = |name: &str| scenario.services.iter().find(|service| service.setup.name == name);
@@ -215,7 +195,7 @@ impl Host {
             dependencies,
             grace_period,
             dead: Mutex::default(),
-            events: Mutex::new(EventSender { batch: Vec::with_capacity(BATCH + 64), channel }),
+            events: Mutex::new(events),
             ended: Mutex::default(),
             progress,
             awaited: Mutex::new(scenario.topics.iter().map(|topic| topic.name.clone()).collect()),
@@ -226,7 +206,8 @@ impl Host {
         let mut world = locked(&host.shared.world);
         // This call emits the final event, which marks the end of the run.
         assert!(world.begin().is_none(), "the simulation must have no work left at the end of the run");
-        locked(&host.events).take(&mut world, true);
+        locked(&host.events).take(&mut world);
+        locked(&host.events).flush();
         let summary = summary(&world, HostKind::Inline);
         drop(world);
         let (ended, warnings) = (std::mem::take(&mut *locked(&host.ended)), std::mem::take(&mut *locked(&host.shared.warnings)));
@@ -283,7 +264,7 @@ impl Host {
                 world.step(&mut turn);
                 world.end(turn);
             }
-            events.take(&mut world, false);
+            events.take(&mut world);
             if self.deliver(&mut world) {
                 break PauseReason::News;
             }

@@ -18,7 +18,7 @@ use super::clock::SystemClock;
 use super::closures::{self, Closures};
 use super::panics::Panics;
 use super::program::{Program, ProgramEnd};
-use super::shared::Running;
+use super::shared::{Running, locked};
 use super::shutdown::Signal;
 use super::{Env, Service};
 use crate::ids::Incarnation;
@@ -38,13 +38,9 @@ struct IdleState {
 }
 
 impl Idle {
-    fn state(&self) -> MutexGuard<'_, IdleState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Called when the runtime is about to park its thread, which means that every task is waiting.
     fn note_parked(&self) {
-        let mut state = self.state();
+        let mut state = locked(&self.0);
         state.has_parked = true;
         let waiting = state.waiting.take();
         // The waker calls into the runtime, so the lock must be released first.
@@ -53,9 +49,9 @@ impl Idle {
     }
 
     async fn wait(&self) {
-        self.state().has_parked = false;
+        locked(&self.0).has_parked = false;
         poll_fn(|task| {
-            let mut state = self.state();
+            let mut state = locked(&self.0);
             if state.has_parked {
                 return Poll::Ready(());
             }

@@ -8,6 +8,7 @@ use std::panic::{PanicHookInfo, catch_unwind, panic_any, set_hook, take_hook};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::program::text_of;
+use super::shared::locked;
 
 /// The message of the first panic in one incarnation of a service.
 #[derive(Clone, Debug, Default)]
@@ -33,15 +34,15 @@ impl Panics {
 
     /// Records a panic, unless the incarnation has already panicked.
     pub(super) fn note(&self, message: impl FnOnce() -> String) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert_with(message);
+        locked(&self.0).get_or_insert_with(message);
     }
 
     pub(super) fn has_occurred(&self) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+        locked(&self.0).is_some()
     }
 
     pub(super) fn take(&self) -> Option<String> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).take()
+        locked(&self.0).take()
     }
 }
 
@@ -49,7 +50,7 @@ impl Panics {
 /// the only way to find out is to panic.
 pub(super) fn install_hook() {
     static IS_INSTALLED: Mutex<bool> = Mutex::new(false);
-    let mut is_installed = IS_INSTALLED.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut is_installed = locked(&IS_INSTALLED);
     if *is_installed {
         let probe = Panics::default();
         probe.enter();

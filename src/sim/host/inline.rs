@@ -5,7 +5,7 @@ use std::time::Duration;
 use madsim::runtime::Runtime;
 
 use super::plain::turn;
-use super::thread::EventSender;
+use super::sender::EventSender;
 use super::{HostKind, RunOptions, RunSummary, summary};
 use crate::scenario::Scenario;
 use crate::sim::world::World;

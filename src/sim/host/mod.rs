@@ -17,6 +17,8 @@ mod mailbox;
 #[cfg(all(madsim, feature = "madsim"))]
 mod nodes;
 mod plain;
+#[cfg(any(all(madsim, feature = "madsim"), feature = "service"))]
+pub(crate) mod sender;
 mod session;
 #[cfg(all(madsim, feature = "madsim"))]
 mod thread;

@@ -12,7 +12,7 @@ use std::time::Duration;
 use madsim::runtime::{Handle, NodeHandle, Runtime};
 
 use super::mailbox::Mailbox;
-use super::thread::EventSender;
+use super::sender::EventSender;
 use super::{HostKind, RunOptions, RunSummary, summary};
 use crate::scenario::Scenario;
 use crate::sim::process::ProcessIndex;
