@@ -11,6 +11,16 @@ pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Implements each listed method by calling the same method of the client in `$field`.
+macro_rules! delegate {
+    ($field:ident: $(fn $name:ident$(<$type:ident: $bound:path>)?(&self $(, $argument:ident: $of:ty)*) $(-> $result:ty)?;)*) => {
+        $(fn $name$(<$type: $bound>)?(&self $(, $argument: $of)*) $(-> $result)? {
+            self.$field.$name($($argument),*)
+        })*
+    };
+}
+pub(crate) use delegate;
+
 /// The time on the service's monotonic clock at which a blocking call ends, or `None` if it never times out.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Deadline(Option<tribunal::Instant>);

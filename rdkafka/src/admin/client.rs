@@ -123,7 +123,6 @@ fn preview<T>(ask: impl FnOnce(&Preview<'_>) -> T) -> KafkaResult<T> {
     with_broker(|node| Some(ask(&Preview { image: node.broker()?.image(), setup: &node.setup().of_controller() }))).ok_or(TIMED_OUT)
 }
 
-#[allow(clippy::missing_errors_doc, reason = "every method fails if no broker responds in time")]
 impl<C: ClientContext> AdminClient<C> {
     /// Returns the underlying client.
     #[must_use]

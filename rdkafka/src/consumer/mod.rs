@@ -131,7 +131,6 @@ pub enum RebalanceProtocol {
 }
 
 /// The operations that all consumers support.
-#[allow(clippy::missing_errors_doc, reason = "each method returns the error from its request")]
 pub trait Consumer<C = DefaultConsumerContext>
 where
     C: ConsumerContext,

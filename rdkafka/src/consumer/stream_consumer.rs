@@ -17,6 +17,7 @@ use crate::config::{ClientConfig, FromClientConfig, FromClientConfigAndContext};
 use crate::error::{KafkaError, KafkaResult};
 use crate::message::BorrowedMessage;
 use crate::topic_partition_list::{Offset, TopicPartitionList};
+use crate::util::delegate;
 use crate::util::{AsyncRuntime, DefaultRuntime, Timeout};
 
 /// A stream of a consumer's records. Dropping the stream does not lose any records.
@@ -117,111 +118,34 @@ impl<C: ConsumerContext + 'static, R> StreamConsumer<C, R> {
 }
 
 impl<C: ConsumerContext, R> Consumer<C> for StreamConsumer<C, R> {
-    fn client(&self) -> &Client<C> {
-        self.base.client()
-    }
-
-    fn group_metadata(&self) -> Option<ConsumerGroupMetadata> {
-        self.base.group_metadata()
-    }
-
-    fn subscribe(&self, topics: &[&str]) -> KafkaResult<()> {
-        self.base.subscribe(topics)
-    }
-
-    fn unsubscribe(&self) {
-        self.base.unsubscribe();
-    }
-
-    fn assign(&self, assignment: &TopicPartitionList) -> KafkaResult<()> {
-        self.base.assign(assignment)
-    }
-
-    fn unassign(&self) -> KafkaResult<()> {
-        self.base.unassign()
-    }
-
-    fn incremental_assign(&self, assignment: &TopicPartitionList) -> KafkaResult<()> {
-        self.base.incremental_assign(assignment)
-    }
-
-    fn incremental_unassign(&self, assignment: &TopicPartitionList) -> KafkaResult<()> {
-        self.base.incremental_unassign(assignment)
-    }
-
-    fn assignment_lost(&self) -> bool {
-        self.base.assignment_lost()
-    }
-
-    fn seek<T: Into<Timeout>>(&self, topic: &str, partition: i32, offset: Offset, timeout: T) -> KafkaResult<()> {
-        self.base.seek(topic, partition, offset, timeout)
-    }
-
-    fn seek_partitions<T: Into<Timeout>>(&self, list: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList> {
-        self.base.seek_partitions(list, timeout)
-    }
-
-    fn commit(&self, topic_partition_list: &TopicPartitionList, mode: CommitMode) -> KafkaResult<()> {
-        self.base.commit(topic_partition_list, mode)
-    }
-
-    fn commit_consumer_state(&self, mode: CommitMode) -> KafkaResult<()> {
-        self.base.commit_consumer_state(mode)
-    }
-
-    fn commit_message(&self, message: &BorrowedMessage<'_>, mode: CommitMode) -> KafkaResult<()> {
-        self.base.commit_message(message, mode)
-    }
-
-    fn store_offset(&self, topic: &str, partition: i32, offset: i64) -> KafkaResult<()> {
-        self.base.store_offset(topic, partition, offset)
-    }
-
-    fn store_offset_from_message(&self, message: &BorrowedMessage<'_>) -> KafkaResult<()> {
-        self.base.store_offset_from_message(message)
-    }
-
-    fn store_offsets(&self, tpl: &TopicPartitionList) -> KafkaResult<()> {
-        self.base.store_offsets(tpl)
-    }
-
-    fn subscription(&self) -> KafkaResult<TopicPartitionList> {
-        self.base.subscription()
-    }
-
-    fn assignment(&self) -> KafkaResult<TopicPartitionList> {
-        self.base.assignment()
-    }
-
-    fn committed<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<TopicPartitionList> {
-        self.base.committed(timeout)
-    }
-
-    fn committed_offsets<T: Into<Timeout>>(&self, tpl: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList> {
-        self.base.committed_offsets(tpl, timeout)
-    }
-
-    fn offsets_for_timestamp<T: Into<Timeout>>(&self, timestamp: i64, timeout: T) -> KafkaResult<TopicPartitionList> {
-        self.base.offsets_for_timestamp(timestamp, timeout)
-    }
-
-    fn offsets_for_times<T: Into<Timeout>>(&self, timestamps: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList> {
-        self.base.offsets_for_times(timestamps, timeout)
-    }
-
-    fn position(&self) -> KafkaResult<TopicPartitionList> {
-        self.base.position()
-    }
-
-    fn pause(&self, partitions: &TopicPartitionList) -> KafkaResult<()> {
-        self.base.pause(partitions)
-    }
-
-    fn resume(&self, partitions: &TopicPartitionList) -> KafkaResult<()> {
-        self.base.resume(partitions)
-    }
-
-    fn rebalance_protocol(&self) -> RebalanceProtocol {
-        self.base.rebalance_protocol()
+    delegate! {
+        base:
+        fn client(&self) -> &Client<C>;
+        fn group_metadata(&self) -> Option<ConsumerGroupMetadata>;
+        fn subscribe(&self, topics: &[&str]) -> KafkaResult<()>;
+        fn unsubscribe(&self);
+        fn assign(&self, assignment: &TopicPartitionList) -> KafkaResult<()>;
+        fn unassign(&self) -> KafkaResult<()>;
+        fn incremental_assign(&self, assignment: &TopicPartitionList) -> KafkaResult<()>;
+        fn incremental_unassign(&self, assignment: &TopicPartitionList) -> KafkaResult<()>;
+        fn assignment_lost(&self) -> bool;
+        fn seek<T: Into<Timeout>>(&self, topic: &str, partition: i32, offset: Offset, timeout: T) -> KafkaResult<()>;
+        fn seek_partitions<T: Into<Timeout>>(&self, list: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList>;
+        fn commit(&self, topic_partition_list: &TopicPartitionList, mode: CommitMode) -> KafkaResult<()>;
+        fn commit_consumer_state(&self, mode: CommitMode) -> KafkaResult<()>;
+        fn commit_message(&self, message: &BorrowedMessage<'_>, mode: CommitMode) -> KafkaResult<()>;
+        fn store_offset(&self, topic: &str, partition: i32, offset: i64) -> KafkaResult<()>;
+        fn store_offset_from_message(&self, message: &BorrowedMessage<'_>) -> KafkaResult<()>;
+        fn store_offsets(&self, tpl: &TopicPartitionList) -> KafkaResult<()>;
+        fn subscription(&self) -> KafkaResult<TopicPartitionList>;
+        fn assignment(&self) -> KafkaResult<TopicPartitionList>;
+        fn committed<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<TopicPartitionList>;
+        fn committed_offsets<T: Into<Timeout>>(&self, tpl: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList>;
+        fn offsets_for_timestamp<T: Into<Timeout>>(&self, timestamp: i64, timeout: T) -> KafkaResult<TopicPartitionList>;
+        fn offsets_for_times<T: Into<Timeout>>(&self, timestamps: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList>;
+        fn position(&self) -> KafkaResult<TopicPartitionList>;
+        fn pause(&self, partitions: &TopicPartitionList) -> KafkaResult<()>;
+        fn resume(&self, partitions: &TopicPartitionList) -> KafkaResult<()>;
+        fn rebalance_protocol(&self) -> RebalanceProtocol;
     }
 }

@@ -59,35 +59,7 @@ impl<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized, D: IntoOpaque> BaseRecord<'a,
         Self { topic, partition: None, payload: None, key: None, timestamp: None, headers: None, delivery_opaque }
     }
 
-    /// Sets the destination partition.
-    #[must_use]
-    pub fn partition(self, partition: i32) -> Self {
-        Self { partition: Some(partition), ..self }
-    }
-
-    /// Sets the value.
-    #[must_use]
-    pub fn payload(self, payload: &'a P) -> Self {
-        Self { payload: Some(payload), ..self }
-    }
-
-    /// Sets the key.
-    #[must_use]
-    pub fn key(self, key: &'a K) -> Self {
-        Self { key: Some(key), ..self }
-    }
-
-    /// Sets the timestamp, in milliseconds since the Unix epoch.
-    #[must_use]
-    pub fn timestamp(self, timestamp: i64) -> Self {
-        Self { timestamp: Some(timestamp), ..self }
-    }
-
-    /// Sets the headers.
-    #[must_use]
-    pub fn headers(self, headers: OwnedHeaders) -> Self {
-        Self { headers: Some(headers), ..self }
-    }
+    record_setters!();
 
     /// Sets the destination topic.
     #[must_use]

@@ -47,35 +47,7 @@ impl<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized> FutureRecord<'a, K, P> {
         Self { topic, partition: None, payload: None, key: None, timestamp: None, headers: None }
     }
 
-    /// Sets the destination partition.
-    #[must_use]
-    pub fn partition(self, partition: i32) -> Self {
-        Self { partition: Some(partition), ..self }
-    }
-
-    /// Sets the value.
-    #[must_use]
-    pub fn payload(self, payload: &'a P) -> Self {
-        Self { payload: Some(payload), ..self }
-    }
-
-    /// Sets the key.
-    #[must_use]
-    pub fn key(self, key: &'a K) -> Self {
-        Self { key: Some(key), ..self }
-    }
-
-    /// Sets the timestamp, in milliseconds since the Unix epoch.
-    #[must_use]
-    pub fn timestamp(self, timestamp: i64) -> Self {
-        Self { timestamp: Some(timestamp), ..self }
-    }
-
-    /// Sets the headers.
-    #[must_use]
-    pub fn headers(self, headers: OwnedHeaders) -> Self {
-        Self { headers: Some(headers), ..self }
-    }
+    record_setters!();
 }
 
 /// The location and timestamp of a delivered record.
@@ -177,6 +149,10 @@ impl<C: ClientContext + 'static, R: AsyncRuntime> FromClientConfigAndContext<C> 
 /// A future that resolves to the result of a send.
 #[derive(Debug)]
 pub struct DeliveryFuture(oneshot::Receiver<OwnedDeliveryResult>);
+
+// Earlier releases had these impls. The future only receives one value, so a panic cannot leave it in an inconsistent state.
+impl std::panic::UnwindSafe for DeliveryFuture {}
+impl std::panic::RefUnwindSafe for DeliveryFuture {}
 
 impl Future for DeliveryFuture {
     type Output = Result<OwnedDeliveryResult, Canceled>;

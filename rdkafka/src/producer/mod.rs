@@ -8,6 +8,41 @@ use crate::error::KafkaResult;
 use crate::topic_partition_list::TopicPartitionList;
 use crate::util::{IntoOpaque, Timeout};
 
+/// Defines the setters that [`BaseRecord`] and [`FutureRecord`] have in common.
+macro_rules! record_setters {
+    () => {
+        /// Sets the destination partition.
+        #[must_use]
+        pub fn partition(self, partition: i32) -> Self {
+            Self { partition: Some(partition), ..self }
+        }
+
+        /// Sets the value.
+        #[must_use]
+        pub fn payload(self, payload: &'a P) -> Self {
+            Self { payload: Some(payload), ..self }
+        }
+
+        /// Sets the key.
+        #[must_use]
+        pub fn key(self, key: &'a K) -> Self {
+            Self { key: Some(key), ..self }
+        }
+
+        /// Sets the timestamp, in milliseconds since the Unix epoch.
+        #[must_use]
+        pub fn timestamp(self, timestamp: i64) -> Self {
+            Self { timestamp: Some(timestamp), ..self }
+        }
+
+        /// Sets the headers.
+        #[must_use]
+        pub fn headers(self, headers: OwnedHeaders) -> Self {
+            Self { headers: Some(headers), ..self }
+        }
+    };
+}
+
 pub mod base_producer;
 pub mod future_producer;
 mod queue;
@@ -104,7 +139,6 @@ impl ProducerContext for DefaultProducerContext {
 }
 
 /// The operations that all producers support.
-#[allow(clippy::missing_errors_doc, reason = "each method returns the error from its request")]
 pub trait Producer<C: ProducerContext<Part> = DefaultProducerContext, Part: Partitioner = NoCustomPartitioner> {
     /// Returns the underlying client.
     fn client(&self) -> &Client<C>;
@@ -147,45 +181,19 @@ pub trait Producer<C: ProducerContext<Part> = DefaultProducerContext, Part: Part
 /// Implements the methods of [`Producer`] for a type that wraps another producer in its field `producer`.
 macro_rules! delegate_producer {
     ($context:ty) => {
-        fn client(&self) -> &$crate::client::Client<$context> {
-            self.producer.client()
-        }
-
-        fn in_flight_count(&self) -> i32 {
-            self.producer.in_flight_count()
-        }
-
-        fn flush<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
-            self.producer.flush(timeout)
-        }
-
-        fn purge(&self, flags: $crate::producer::PurgeConfig) {
-            self.producer.purge(flags);
-        }
-
-        fn init_transactions<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
-            self.producer.init_transactions(timeout)
-        }
-
-        fn begin_transaction(&self) -> KafkaResult<()> {
-            self.producer.begin_transaction()
-        }
-
-        fn send_offsets_to_transaction<T: Into<Timeout>>(
-            &self,
-            offsets: &$crate::TopicPartitionList,
-            cgm: &$crate::consumer::ConsumerGroupMetadata,
-            timeout: T,
-        ) -> KafkaResult<()> {
-            self.producer.send_offsets_to_transaction(offsets, cgm, timeout)
-        }
-
-        fn commit_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
-            self.producer.commit_transaction(timeout)
-        }
-
-        fn abort_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
-            self.producer.abort_transaction(timeout)
+        $crate::util::delegate! {
+            producer:
+            fn client(&self) -> &$crate::client::Client<$context>;
+            fn in_flight_count(&self) -> i32;
+            fn flush<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()>;
+            fn purge(&self, flags: $crate::producer::PurgeConfig);
+            fn init_transactions<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()>;
+            fn begin_transaction(&self) -> KafkaResult<()>;
+            fn send_offsets_to_transaction<T: Into<Timeout>>(
+                &self, offsets: &$crate::TopicPartitionList, cgm: &$crate::consumer::ConsumerGroupMetadata, timeout: T
+            ) -> KafkaResult<()>;
+            fn commit_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()>;
+            fn abort_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()>;
         }
     };
 }
