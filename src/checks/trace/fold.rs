@@ -463,14 +463,8 @@ fn describe_setup<'e>(events: impl Iterator<Item = &'e Event>, names: &Names) ->
 }
 
 /// Formats a number with thousands separators, as in `1,204`.
-fn thousands(count: usize) -> String {
+pub(crate) fn thousands(count: impl std::fmt::Display) -> String {
     let digits = count.to_string();
-    let mut text = String::new();
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
+    let groups: Vec<&str> = digits.as_bytes().rchunks(3).rev().filter_map(|group| std::str::from_utf8(group).ok()).collect();
+    groups.join(",")
 }

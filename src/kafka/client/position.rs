@@ -277,12 +277,7 @@ impl AssignedPartition {
         if self.partition.is_some() {
             self.state = FetchState::Resetting { spec, why };
         } else {
-            self.from = match to {
-                SeekTo::Beginning => StartFrom::Beginning,
-                SeekTo::End => StartFrom::End,
-                SeekTo::Timestamp(timestamp) => StartFrom::Timestamp(timestamp),
-                SeekTo::Offset(offset) => StartFrom::Offset(offset),
-            };
+            self.from = to.into();
         }
     }
 

@@ -3,6 +3,7 @@
 use super::application::ApplicationSetup;
 use super::calls::TransactionPlan;
 use tribunal_model::config::{ConsumerConfig, ProducerConfig, Variants};
+use tribunal_model::context::SeekTo;
 use tribunal_model::ids::{BrokerId, Offset, PartitionIndex, ProcessId};
 use tribunal_model::time::Timestamp;
 
@@ -60,4 +61,15 @@ pub enum StartFrom {
     Offset(Offset),
     /// Start at the first record whose timestamp is at or after the given timestamp.
     Timestamp(Timestamp),
+}
+
+impl From<SeekTo> for StartFrom {
+    fn from(to: SeekTo) -> Self {
+        match to {
+            SeekTo::Beginning => Self::Beginning,
+            SeekTo::End => Self::End,
+            SeekTo::Timestamp(timestamp) => Self::Timestamp(timestamp),
+            SeekTo::Offset(offset) => Self::Offset(offset),
+        }
+    }
 }

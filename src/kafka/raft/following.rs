@@ -19,13 +19,11 @@ use super::member::{FollowerState, QuorumMember, RoleState};
 use super::metadata_log::AppendResult;
 use super::outside::RaftNews;
 use super::voter_number;
-use tribunal_model::config::IsolationLevel;
 use tribunal_model::context::Context;
 use tribunal_model::error::StorageError;
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{ProcessId, TopicPartition};
-use tribunal_model::protocol::{FetchRequest, FetchResponse, FetchSnapshotResponse, FetchedPartition, ReplicaState, Request};
-use tribunal_model::time::Duration;
+use tribunal_model::protocol::{FetchResponse, FetchSnapshotResponse, FetchedPartition, ReplicaState, Request};
 
 impl QuorumMember {
     /// Builds the next fetch request, which normally goes to the leader. An observer that does not know or cannot reach the leader
@@ -54,18 +52,8 @@ impl QuorumMember {
             let max_bytes = self.setup.config.quorum_fetch_snapshot_max_bytes;
             return Some((server, download.request(max_bytes, self.state.epoch).into()));
         }
-        let max_bytes = self.setup.config.quorum_fetch_max_bytes;
         let replica = ReplicaState { broker: voter_number(self.me.voter), epoch: None, directory: self.me.directory };
-        let request = FetchRequest {
-            replica: Some(replica),
-            rack: None,
-            isolation: IsolationLevel::ReadUncommitted,
-            max_wait: Duration(self.setup.config.quorum_fetch_timeout.0 / 4),
-            min_bytes: 1,
-            max_bytes,
-            partitions: vec![self.log.next_fetch(self.state.epoch, max_bytes)],
-        };
-        Some((server, request.into()))
+        Some((server, self.log.next_fetch(replica, self.state.epoch, &self.setup.config)))
     }
 
     /// Returns the next voter that is not in backoff. The leader is always considered, because the local log may not yet list the

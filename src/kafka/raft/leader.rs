@@ -26,7 +26,7 @@ use tribunal_model::protocol::FetchPartition;
 use tribunal_model::time::{Instant, Trail};
 
 /// The state of a server in the Leader role.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct LeaderState {
     /// The offset of the epoch's first record.
     pub epoch_start: Offset,
@@ -113,18 +113,7 @@ pub(super) enum ChangeKind {
 impl LeaderState {
     /// Creates the leader state for a new epoch that starts at `epoch_start`. The epoch must already be persisted.
     pub(super) fn new(epoch_start: Offset, others: SortedSet<ProcessId>) -> Self {
-        Self {
-            epoch_start,
-            pending: Vec::new(),
-            replicas: SortedMap::new(),
-            high_watermark: None,
-            unconfirmed: others,
-            fetchers: SortedSet::new(),
-            parked: SortedMap::new(),
-            sent_high_watermarks: SortedMap::new(),
-            joining: None,
-            changes: Vec::new(),
-        }
+        Self { epoch_start, unconfirmed: others, ..Self::default() }
     }
 
     /// Updates a replica's progress after a fetch at `offset`, which acknowledges all earlier records. Returns `true` if the

@@ -22,15 +22,16 @@ use super::snapshot::{self, Snapshot};
 use super::voters::{VoterEntry, VoterHistory, VoterSet};
 use super::{log_config, refused, voter_number};
 use crate::log::PartitionLog;
-use tribunal_model::config::{BrokerConfig, Switch};
+use tribunal_model::config::{BrokerConfig, IsolationLevel, Switch};
 use tribunal_model::context::{Context, Disk};
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::{LogFact, RaftFact, TruncationReason};
 use tribunal_model::files::Folder;
 use tribunal_model::ids::{LeaderEpoch, LogDirectory, Offset, ProcessId, TopicPartition};
-use tribunal_model::protocol::{DivergingEpoch, FetchPartition, SnapshotId};
+use tribunal_model::protocol::{DivergingEpoch, FetchPartition, FetchRequest, ReplicaState, Request, SnapshotId};
 use tribunal_model::record::control::ControlRecord;
 use tribunal_model::record::{BatchHeader, RecordBatch};
+use tribunal_model::time::Duration;
 
 /// The number of snapshots to retain.
 const SNAPSHOTS_KEPT: usize = 2;
@@ -167,17 +168,20 @@ impl MetadataLog {
         self.new_bytes
     }
 
-    /// Builds the parameters for the next fetch, which starts at the local log end offset.
-    pub(super) fn next_fetch(&self, epoch: LeaderEpoch, max_bytes: u32) -> FetchPartition {
+    /// Builds the next Fetch request, which starts at the local log end offset.
+    pub(super) fn next_fetch(&self, replica: ReplicaState, epoch: LeaderEpoch, config: &BrokerConfig) -> Request {
         let (last_fetched_epoch, fetch_offset) = self.log_length();
-        FetchPartition {
+        let max_bytes = config.quorum_fetch_max_bytes;
+        let partitions = vec![FetchPartition {
             partition: TopicPartition::METADATA,
             current_leader_epoch: Some(epoch),
             fetch_offset,
             last_fetched_epoch,
             log_start_offset: self.start,
             partition_max_bytes: max_bytes,
-        }
+        }];
+        let (max_wait, isolation) = (Duration(config.quorum_fetch_timeout.0 / 4), IsolationLevel::ReadUncommitted);
+        FetchRequest { replica: Some(replica), rack: None, isolation, max_wait, min_bytes: 1, max_bytes, partitions }.into()
     }
 
     /// Persists the start offset of a new leader epoch. Returns an error if the disk fails.

@@ -29,15 +29,13 @@ use super::or_halt;
 use super::state::QuorumState;
 use super::voters::VoterSet;
 use tribunal_model::choice::{ChoiceKind, Odds, Subject};
-use tribunal_model::config::{BrokerConfig, IsolationLevel, Switch};
+use tribunal_model::config::{BrokerConfig, Switch};
 use tribunal_model::context::{Context, Disk};
 use tribunal_model::error::StorageError;
 use tribunal_model::event::{LogFact, Purpose};
 use tribunal_model::files::Folder;
 use tribunal_model::ids::{BrokerId, CorrelationId, LeaderEpoch, LogDirectory, Offset, ProcessId, TopicPartition};
-use tribunal_model::protocol::{
-    FetchRequest, FetchResponse, FetchSnapshotResponse, FetchedPartition, ReplicaState, Request, Response,
-};
+use tribunal_model::protocol::{FetchResponse, FetchSnapshotResponse, FetchedPartition, ReplicaState, Request, Response};
 use tribunal_model::time::{Duration, Instant, Timers};
 
 /// The backoff stops doubling after this many consecutive failures.
@@ -275,18 +273,10 @@ impl Observer {
     fn fetch(&mut self, cx: &mut Context<'_>) {
         assert!(self.in_flight.is_none(), "at most one fetch may be in flight");
         let Some(log) = &self.log else { return };
+        let replica = ReplicaState { broker: self.setup.me, epoch: None, directory: None };
         let request: Request = match &self.download {
             Some(download) => download.request(self.setup.config.quorum_fetch_snapshot_max_bytes, self.quorum.epoch).into(),
-            None => FetchRequest {
-                replica: Some(ReplicaState { broker: self.setup.me, epoch: None, directory: None }),
-                rack: None,
-                isolation: IsolationLevel::ReadUncommitted,
-                max_wait: Duration(self.setup.config.quorum_fetch_timeout.0 / 4),
-                min_bytes: 1,
-                max_bytes: self.setup.config.quorum_fetch_max_bytes,
-                partitions: vec![log.next_fetch(self.quorum.epoch, self.setup.config.quorum_fetch_max_bytes)],
-            }
-            .into(),
+            None => log.next_fetch(replica, self.quorum.epoch, &self.setup.config),
         };
         let server = self.next_server();
         let correlation = self.next_correlation;

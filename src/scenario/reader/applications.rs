@@ -216,7 +216,7 @@ fn seek(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<ConsumerCommand> {
     Ok(ConsumerCommand::Seek(partition.map(|(topic, partition)| NamedPartition { topic, partition }), to))
 }
 
-fn seek_to(item: &KeyItem<'_>) -> Read<SeekTo> {
+pub(super) fn seek_to(item: &KeyItem<'_>) -> Read<SeekTo> {
     match item.text() {
         Ok("beginning") => return Ok(SeekTo::Beginning),
         Ok(_) => return Ok(SeekTo::End),

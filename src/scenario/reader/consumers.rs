@@ -3,17 +3,17 @@
 use crate::client::consumer::{ConsumerSetup, StartFrom};
 use crate::config::{AutoOffsetReset, ConfigError, ConsumerConfig, GroupProtocol, Owner, Release, Value};
 use crate::context::{Command, ConsumerCommand};
-use crate::ids::{Offset, PartitionIndex};
+use crate::ids::PartitionIndex;
 use crate::pattern::Pattern;
 use crate::scenario::changes::overlay::{Settable, SortedSettings, TableOverlay, time};
 use crate::scenario::changes::settings::{Configured, Given, configure};
 use crate::scenario::error::Read;
-use crate::scenario::format::client_tables::{CONSUMER, FROM};
+use crate::scenario::format::client_tables::CONSUMER;
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::parts::model::ConsumerSpec;
-use crate::scenario::reader::applications::{application, commands, default_promise};
+use crate::scenario::reader::applications::{application, commands, default_promise, seek_to};
 use crate::scenario::reader::client_names::{names_of, number_of};
-use crate::scenario::reader::clients::{Clients, timestamp};
+use crate::scenario::reader::clients::Clients;
 use crate::scenario::reader::scope::NamesInScope;
 use crate::time::{Duration, Instant};
 
@@ -234,19 +234,7 @@ fn start_from(item: &KeyItem<'_>, reads: &Reads<'_>) -> Read<StartFrom> {
         let wrong = item.bad("`from` requires `assign`, because a group member starts at its committed offset");
         return Err(wrong.help("use `auto.offset.reset` to choose the position when there is no committed offset"));
     }
-    match item.text() {
-        Ok("beginning") => return Ok(StartFrom::Beginning),
-        Ok(_) => return Ok(StartFrom::End),
-        Err(_) => {}
-    }
-    let table = item.table(&FROM)?;
-    let from = match (table.get("offset"), table.get("timestamp")) {
-        (Some(offset), None) => StartFrom::Offset(Offset(offset.number(0, i64::MAX)?)),
-        (None, Some(item)) => StartFrom::Timestamp(timestamp(&item)?),
-        (None, None) | (Some(_), Some(_)) => return Err(item.bad("`from` requires exactly one of `offset` and `timestamp`")),
-    };
-    table.close();
-    Ok(from)
+    Ok(seek_to(item)?.into())
 }
 
 /// The keys that are invalid with the consumer rebalance protocol, because the coordinator controls these values.

@@ -12,6 +12,8 @@ use tribunal_model::event::counted;
 use tribunal_model::event::keys::escaped;
 use tribunal_model::time::Duration;
 
+use crate::trace::fold::thousands;
+
 /// The shortest wait that the summary reports.
 pub(super) const NOTICED: Duration = Duration(1_000_000);
 
@@ -61,9 +63,7 @@ impl Account {
         }
         lines
     }
-}
 
-impl Account {
     /// Returns the problems of topics, brokers, certificates and tokens. Each entry holds the name of its subject and a description.
     #[must_use]
     pub fn cluster_lines(&self) -> Vec<(String, String)> {
@@ -164,8 +164,8 @@ impl ProducerAccount {
             lines.push(format!("{} timed out after the broker had responded with {}", counted(count, "send"), code.name()));
         }
         if self.slow_sends > 0 {
-            let (all, longest) = (grouped(self.sends), seconds(self.longest_send.length));
-            lines.push(format!("{} of {all} sends took a second or longer, up to {longest}", grouped(self.slow_sends)));
+            let (all, longest) = (thousands(self.sends), seconds(self.longest_send.length));
+            lines.push(format!("{} of {all} sends took a second or longer, up to {longest}", thousands(self.slow_sends)));
         }
         if self.never_stored > 0 {
             lines.push(format!("{} sent with acks=0 but never stored", counted(self.never_stored, "record")));
@@ -186,16 +186,14 @@ impl ProducerAccount {
         lines.extend(one.map(|wait| format!("{}: {wait}", self.longest_partition)));
         lines
     }
-}
 
-impl ProducerAccount {
     /// Lists the destinations of failed sends, as in `18 to orders-1 (led by b3), 2 to orders-0 (led by b1)`.
     fn places_of_failures(&self) -> String {
         let mut places: Vec<_> = self.failed_at.iter().collect();
         places.sort_by_key(|(_, _, count)| std::cmp::Reverse(*count));
         let named = places.iter().take(PLACES_MAX).map(|(partition, leader, count)| {
             let leader = if leader.is_empty() { "no leader".to_owned() } else { format!("led by {leader}") };
-            format!("{} to {partition} ({leader})", grouped(*count))
+            format!("{} to {partition} ({leader})", thousands(*count))
         });
         let named = named.collect::<Vec<_>>().join(", ");
         let more = places.len().saturating_sub(PLACES_MAX);
@@ -232,7 +230,7 @@ impl ReaderAccount {
 impl fmt::Display for TopicLag {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { topic, longest_wait, until, peak, peak_at } = self;
-        let (wait, until, peak) = (seconds(*longest_wait), until.word(), grouped(*peak));
+        let (wait, until, peak) = (seconds(*longest_wait), until.word(), thousands(*peak));
         write!(f, "records in {topic} waited up to {wait} to be {until}; the lag peaked at {peak} at {peak_at}")
     }
 }
@@ -300,11 +298,4 @@ fn by_code(codes: &BTreeMap<ErrorCode, u64>, what: &str, how: &str) -> Option<St
 
 fn acknowledged(records: u64) -> String {
     counted(records, "acknowledged record")
-}
-
-/// Formats a number with thousands separators, as in `1,077`.
-fn grouped(count: u64) -> String {
-    let digits = count.to_string();
-    let groups: Vec<&str> = digits.as_bytes().rchunks(3).rev().filter_map(|group| std::str::from_utf8(group).ok()).collect();
-    groups.join(",")
 }

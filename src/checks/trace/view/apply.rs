@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
+use super::View;
+use super::found_or_insert;
 use super::partition::{Acked, PartitionView, ReplicaView, Role};
 use super::server::{ProcessState, ProcessView};
-use super::{TopicView, View};
 use tribunal_model::event::{ClientFact, CrashKind, Event, Fact, FaultFact, TransactionFact, WorldFact};
 use tribunal_model::ids::{BrokerId, Offset, ProcessId, TopicPartition};
 
@@ -158,14 +159,8 @@ impl View {
 
     pub(super) fn process_mut(&mut self, process: ProcessId) -> &mut ProcessView {
         let processes = Arc::make_mut(&mut self.processes);
-        let index = match processes.binary_search_by_key(&process, |known| known.process) {
-            Ok(index) => index,
-            Err(index) => {
-                processes.insert(index, ProcessView::new(process));
-                index
-            }
-        };
-        processes.get_mut(index).expect("the entry was just found or inserted")
+        let found = processes.binary_search_by_key(&process, |known| known.process);
+        found_or_insert(found, processes, || ProcessView::new(process))
     }
 
     /// Returns a partition's view for modification. Returns `None` for the metadata log, whose records are not part of the view.
@@ -174,16 +169,9 @@ impl View {
             return None;
         }
         let partitions = Arc::make_mut(&mut self.partitions);
-        let index = match partitions.binary_search_by_key(&partition, |known| known.partition) {
-            Ok(index) => index,
-            Err(index) => {
-                let topic = self.topics.iter().find(|topic| topic.id == partition.topic);
-                let min_insync = topic.and_then(|topic: &TopicView| topic.min_insync);
-                partitions.insert(index, Arc::new(PartitionView::new(partition, min_insync)));
-                index
-            }
-        };
-        partitions.get_mut(index).map(Arc::make_mut)
+        let found = partitions.binary_search_by_key(&partition, |known| known.partition);
+        let min_insync = || self.topics.iter().find(|topic| topic.id == partition.topic).and_then(|topic| topic.min_insync);
+        Some(Arc::make_mut(found_or_insert(found, partitions, || Arc::new(PartitionView::new(partition, min_insync())))))
     }
 
     pub(super) fn replica_mut(&mut self, partition: TopicPartition, broker: BrokerId) -> Option<&mut ReplicaView> {

@@ -9,6 +9,8 @@ use tribunal_model::event::{GroupId, GroupKind, GroupState, InstanceId, MemberId
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::time::Instant;
 
+use super::found_or_insert;
+
 /// A consumer group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupView {
@@ -141,14 +143,8 @@ impl GroupView {
     }
 
     pub(super) fn member_mut(&mut self, member: &MemberId) -> &mut MemberView {
-        let index = match self.members.binary_search_by(|known| known.member.cmp(member)) {
-            Ok(index) => index,
-            Err(index) => {
-                self.members.insert(index, MemberView::new(Arc::clone(member)));
-                index
-            }
-        };
-        self.members.get_mut(index).expect("the entry was just found or inserted")
+        let found = self.members.binary_search_by(|known| known.member.cmp(member));
+        found_or_insert(found, &mut self.members, || MemberView::new(Arc::clone(member)))
     }
 
     pub(super) fn consumer_mut(&mut self, process: ProcessId) -> &mut ConsumerView {
@@ -160,14 +156,8 @@ impl GroupView {
     }
 
     pub(super) fn owned_mut(&mut self, partition: TopicPartition) -> &mut OwnedView {
-        let index = match self.owned.binary_search_by_key(&partition, |known| known.partition) {
-            Ok(index) => index,
-            Err(index) => {
-                self.owned.insert(index, Arc::new(OwnedView { partition, holdings: Vec::new() }));
-                index
-            }
-        };
-        self.owned.get_mut(index).map(Arc::make_mut).expect("the entry was just found or inserted")
+        let found = self.owned.binary_search_by_key(&partition, |known| known.partition);
+        Arc::make_mut(found_or_insert(found, &mut self.owned, || Arc::new(OwnedView { partition, holdings: Vec::new() })))
     }
 
     /// Notes that the coordinator has moved the group to `epoch`.

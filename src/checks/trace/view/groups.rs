@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::View;
+use super::found_or_insert;
 use super::group::{Commit, ConsumerView, GroupView, Holding, MemberView};
 use tribunal_model::event::{AssignmentFacts, ClientFact, GroupFact, GroupId, GroupKind, GroupState, offsets_partition};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
@@ -157,14 +158,8 @@ impl View {
 
     fn group_mut(&mut self, id: &GroupId) -> &mut GroupView {
         let groups = Arc::make_mut(&mut self.groups);
-        let index = match groups.binary_search_by(|known| known.group.cmp(id)) {
-            Ok(index) => index,
-            Err(index) => {
-                groups.insert(index, Arc::new(GroupView::new(Arc::clone(id))));
-                index
-            }
-        };
-        groups.get_mut(index).map(Arc::make_mut).expect("the entry was just found or inserted")
+        let found = groups.binary_search_by(|known| known.group.cmp(id));
+        Arc::make_mut(found_or_insert(found, groups, || Arc::new(GroupView::new(Arc::clone(id)))))
     }
 }
 

@@ -10,6 +10,8 @@ use tribunal_model::event::{DropReason, Event, NetworkFact};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::time::Instant;
 
+use super::found_or_insert;
+
 /// A one-way link between two processes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkView {
@@ -74,15 +76,9 @@ impl Links {
 
     fn link_mut(&mut self, from: ProcessId, to: ProcessId) -> &mut LinkView {
         let links = Arc::make_mut(&mut self.links);
-        let index = match links.binary_search_by_key(&(from, to), |link| (link.from, link.to)) {
-            Ok(index) => index,
-            Err(index) => {
-                let (latency_us, last) = (None, LastMessage::Fine);
-                links.insert(index, LinkView { from, to, cuts: 0, in_flight: 0, waiting: 0, latency_us, lost: 0, last });
-                index
-            }
-        };
-        links.get_mut(index).expect("the entry was just found or inserted")
+        let found = links.binary_search_by_key(&(from, to), |link| (link.from, link.to));
+        let (latency_us, last) = (None, LastMessage::Fine);
+        found_or_insert(found, links, || LinkView { from, to, cuts: 0, in_flight: 0, waiting: 0, latency_us, lost: 0, last })
     }
 
     pub(super) fn cut(&mut self, from: ProcessId, to: ProcessId) {

@@ -37,6 +37,15 @@ pub use partition::{Acked, Cell, PartitionView, Reader, ReplicaView, Role};
 pub use server::{DiskView, ProcessState, ProcessView, QuorumView, Registration, Standing};
 pub use transactions::{LogTransactions, TransactionOutcome, TransactionRole};
 
+/// Returns the entry that a binary search of `entries` has `found`. If the search failed, inserts `new()` in sorted order first.
+fn found_or_insert<T>(found: Result<usize, usize>, entries: &mut Vec<T>, new: impl FnOnce() -> T) -> &mut T {
+    let index = found.unwrap_or_else(|index| {
+        entries.insert(index, new());
+        index
+    });
+    entries.get_mut(index).expect("the entry was just found or inserted")
+}
+
 /// The state of the cluster at one step.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct View {

@@ -154,9 +154,7 @@ impl View {
             _ => {}
         }
     }
-}
 
-impl View {
     pub(super) fn read_on(&mut self, consumer: ProcessId, id: TopicPartition, position: Offset, high_watermark: Option<Offset>) {
         let Some(partition) = self.partition_mut(id) else { return };
         if let Some(reader) = partition.readers.iter_mut().find(|reader| reader.consumer == consumer) {

@@ -33,9 +33,10 @@ use tribunal_model::protocol::{
 use super::GroupIdentity;
 
 /// The state of a member in the classic group protocol.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::client) enum JoinState {
     /// The consumer is not a member or is about to rejoin.
+    #[default]
     Unjoined,
     /// A JoinGroup request is in flight.
     Joining,
@@ -67,7 +68,7 @@ pub(in crate::client) enum Consequence {
     Fail(ErrorCode),
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::client) struct ClassicMembership {
     pub(in crate::client) state: JoinState,
     /// The member ID, which is empty until the coordinator assigns one (KIP-394).
@@ -97,19 +98,10 @@ pub(in crate::client) struct ClassicMembership {
 impl ClassicMembership {
     pub(super) fn new(config: &ConsumerConfig) -> Self {
         Self {
-            state: JoinState::Unjoined,
-            id: MemberId::default(),
             generation: -1,
-            needs_rejoin: false,
-            is_prepared: false,
-            last_commit: None,
-            failures: 0,
-            is_heartbeat_in_flight: false,
-            joined_topics: Vec::new(),
-            assigned_topics: None,
             last_assignment: (Vec::new(), -1),
-            strategy: None,
             strategies: config.assignment_strategy.0.clone(),
+            ..Self::default()
         }
     }
 

@@ -41,8 +41,9 @@ const LEAVE_GROUP_MEMBER_EPOCH: i32 = -1;
 const LEAVE_GROUP_STATIC_MEMBER_EPOCH: i32 = -2;
 
 /// The state of a member in the consumer group protocol, based on Kafka's `MemberState`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::client) enum MembershipState {
+    #[default]
     Unsubscribed,
     /// The member is joining the group.
     Joining,
@@ -70,7 +71,7 @@ struct SentFields {
     owned: Option<Vec<TopicPartition>>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::client) struct ConsumerMember {
     pub(in crate::client) state: MembershipState,
     /// The client-generated member ID, which is empty until the member first joins.
@@ -108,20 +109,12 @@ pub(in crate::client) struct HeartbeatFields {
 impl ConsumerMember {
     pub(super) fn new(config: &ConsumerConfig) -> Self {
         Self {
-            state: MembershipState::Unsubscribed,
-            id: MemberId::default(),
-            epoch: 0,
-            target: Vec::new(),
-            is_heartbeat_in_flight: false,
-            awaits_target: false,
-            last_commit: None,
-            failures: 0,
             interval: config.heartbeat_interval,
-            sent_fields: SentFields::default(),
             sends_all: true,
             rebalance_timeout: config.max_poll_interval,
             rack: config.client_rack.as_ref().map(|rack| rack.as_ref().clone()),
             assignor: config.group_remote_assignor.as_ref().map(|name| name.as_ref().clone()),
+            ..Self::default()
         }
     }
 

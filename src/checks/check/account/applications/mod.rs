@@ -75,9 +75,7 @@ impl Applications {
             errors: BTreeMap::new(),
         }
     }
-}
 
-impl Applications {
     /// Registers a client that connected with a new `client.id`.
     pub fn admit(&mut self, name: &str, client: ProcessId) {
         self.clients.insert(client, name.to_owned());

@@ -142,7 +142,7 @@ pub(in crate::check) struct CommitAdvance {
     pub(in crate::check) differs_at: Option<Offset>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::check) struct PartitionLedger {
     pub(in crate::check) partition: TopicPartition,
     /// The committed metadata.
@@ -179,24 +179,7 @@ pub(in crate::check) struct PartitionLedger {
 impl PartitionLedger {
     /// Creates the empty state for a partition.
     pub(in crate::check) fn new(partition: TopicPartition) -> Self {
-        Self {
-            partition,
-            facts: None,
-            newest_leader: None,
-            newest_epoch: LeaderEpoch::ZERO,
-            least_replicas: usize::MAX,
-            is_deleted: false,
-            is_beyond_promise: false,
-            has_cleared_candidates: false,
-            given_up_before: LeaderEpoch::ZERO,
-            pace: CommitPace::default(),
-            transactions: CopyTransactions::default(),
-            cleaned: Ranges::default(),
-            highest_start: Offset::ZERO,
-            trunk: Vec::new(),
-            commits: Vec::new(),
-            copies: Vec::new(),
-        }
+        Self { partition, least_replicas: usize::MAX, ..Self::default() }
     }
 
     /// Pairs `offset` with this partition.

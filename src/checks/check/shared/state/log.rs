@@ -64,16 +64,7 @@ impl SharedState {
         if !std::mem::take(&mut copy.is_unread) || end >= copy.end() {
             return;
         }
-        let nothing = RecoveryFacts {
-            partition,
-            start: end,
-            end,
-            high_watermark: end,
-            was_clean: false,
-            torn_bytes: 0,
-            epochs: Vec::new(),
-            batches: Vec::new(),
-        };
+        let nothing = RecoveryFacts { start: end, end, high_watermark: end, ..RecoveryFacts::of_nothing(partition) };
         self.recover(checks, &nothing);
     }
 

@@ -367,13 +367,16 @@ impl ClassicGroup {
 }
 
 pub(super) fn refused_join(member: &MemberId, code: ErrorCode) -> JoinGroupResponse {
-    JoinGroupResponse {
-        error: Some(code),
-        generation: -1,
-        protocol: None,
-        leader: MemberId::default(),
-        member: member.clone(),
-        members: Vec::new(),
-        skip_assignment: false,
-    }
+    join_response(member, -1, None, Some(code))
+}
+
+/// Builds a JoinGroup response that names no group leader and lists no members.
+pub(in crate::coordinator) fn join_response(
+    member: &MemberId,
+    generation: i32,
+    protocol: Option<String>,
+    error: Option<ErrorCode>,
+) -> JoinGroupResponse {
+    let (leader, member) = (MemberId::default(), member.clone());
+    JoinGroupResponse { error, generation, protocol, leader, member, members: Vec::new(), skip_assignment: false }
 }

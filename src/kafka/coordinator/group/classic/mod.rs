@@ -47,6 +47,7 @@ use tribunal_model::event::{GroupFact, GroupId, GroupKind, GroupState, InstanceI
 use tribunal_model::protocol::{NamedPartition, Response};
 use tribunal_model::time::{Duration, Timestamp};
 
+pub(super) use join::join_response;
 pub use member::{ClassicMember, GroupMetadataMember};
 
 /// The configuration and time that a classic group needs to handle a request.

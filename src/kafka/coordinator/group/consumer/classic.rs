@@ -29,6 +29,8 @@ use tribunal_model::protocol::{
     SyncGroupRequest, SyncGroupResponse,
 };
 
+use crate::coordinator::group::classic::join_response;
+
 impl ConsumerGroup {
     /// Handles a JoinGroup request from a classic member. A dynamic member without an ID receives `new_member_id` in a
     /// MEMBER_ID_REQUIRED response (KIP-394).
@@ -48,7 +50,7 @@ impl ConsumerGroup {
         let is_unknown = request.member.is_empty();
         // The client must join with its assigned ID in a second request, so that retries do not add duplicate members (KIP-394).
         if is_unknown && request.instance.is_none() {
-            return Ok(Decision::only(joined(new_member_id, -1, None, Some(ErrorCode::MemberIdRequired))));
+            return Ok(Decision::only(join_response(new_member_id, -1, None, Some(ErrorCode::MemberIdRequired))));
         }
         let id = if is_unknown { new_member_id } else { &request.member };
         let (before, replaces) = match &request.instance {
@@ -68,7 +70,7 @@ impl ConsumerGroup {
             downgrade_if_only_classic_are_left(self, &mut decision, DowngradeCause::MemberReplaced, environment);
         }
         let generation = decision.answer.epoch;
-        Ok(decision.answering(joined(id, generation, Some(protocol.clone()), None)))
+        Ok(decision.answering(join_response(id, generation, Some(protocol.clone()), None)))
     }
 
     fn check_join(&self, request: &JoinGroupRequest, environment: Environment<'_>) -> Result<(), ErrorCode> {
@@ -213,18 +215,6 @@ impl ConsumerGroup {
         }
         // `max_by_key` returns the last of several equal elements, so iterate in reverse to break ties alphabetically.
         votes.iter().rev().max_by_key(|(_, votes)| *votes).map(|(name, _)| (*name).to_owned())
-    }
-}
-
-fn joined(member: &MemberId, generation: i32, protocol: Option<String>, error: Option<ErrorCode>) -> JoinGroupResponse {
-    JoinGroupResponse {
-        error,
-        generation,
-        protocol,
-        leader: MemberId::default(),
-        member: member.clone(),
-        members: Vec::new(),
-        skip_assignment: false,
     }
 }
 
