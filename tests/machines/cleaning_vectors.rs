@@ -13,9 +13,7 @@ use tribunal::time::{Duration, Timestamp};
 const LINES: &str = include_str!("../data/kafka-vectors/batch-cleaning.jsonl");
 
 fn hex(value: &Value) -> Bytes {
-    let text = value.as_str().expect("bytes in hex");
-    let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).expect("two hex digits");
-    (0..text.len()).step_by(2).map(byte).collect()
+    crate::vectors::hex(value).expect("bytes in hex")
 }
 
 fn rule(word: &Value) -> BatchRule {

@@ -18,7 +18,7 @@ fn vectors() -> Vec<(Value, Bytes)> {
     lines.map(|vector| (vector.clone(), hex(&vector["hex"]).expect("every line has bytes"))).collect()
 }
 
-fn hex(value: &Value) -> Option<Bytes> {
+pub(super) fn hex(value: &Value) -> Option<Bytes> {
     let text = value.as_str()?;
     let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).expect("two hex digits");
     Some((0..text.len()).step_by(2).map(byte).collect())

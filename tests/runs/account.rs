@@ -1,7 +1,5 @@
 //! Tests the client summary, which reports what clients experienced regardless of the checks. Also tests how admin responses are
 //! reported, and the search for a setting that would have prevented data loss.
-#![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
-
 use tribunal::check::account::Account;
 use tribunal::check::loss::Verdict;
 use tribunal::check::{CheckResult, Checks, Status};
@@ -10,13 +8,10 @@ use tribunal::scenario::{Scenario, embedded};
 use tribunal::time::Duration;
 use tribunal::trial::remedy;
 use tribunal::trial::{Outcome, Trial};
+use tribunal_tests::valid;
 
 fn hold(scenario: &Scenario) -> Outcome {
     Trial::of(scenario).with_client_summary().run(scenario.seed)
-}
-
-fn read(text: &str) -> Scenario {
-    Scenario::read(text, "account.toml").unwrap_or_else(|mistake| panic!("{mistake}\n{text}"))
 }
 
 fn story(name: &str) -> Scenario {
@@ -34,7 +29,7 @@ fn is_violated(check: &&CheckResult) -> bool {
 
 /// Builds a scenario with brokers, a topic and one producer, and appends the TOML in `rest`.
 fn orders(brokers: u16, copies: u16, rest: &str) -> Scenario {
-    read(&format!(
+    valid(&format!(
         "name = \"orders\"\nduration = \"20s\"\nprofile = \"kafka\"\n[cluster]\nbrokers = {brokers}\n[[topics]]\nname = \"orders\"\n\
          replication-factor = {copies}\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = {{ acks = \"all\" }}\n\
          load = {{ from = \"3s\", until = \"5s\", rate = 50 }}\n{rest}"
@@ -157,7 +152,7 @@ fn what_an_administrator_asks_is_answered_in_the_trace() {
 
 /// Returns a scenario's client summary as `run` prints it.
 fn told(text: &str) -> String {
-    account(&hold(&read(text))).to_string()
+    account(&hold(&valid(text))).to_string()
 }
 
 const SHOP: &str =

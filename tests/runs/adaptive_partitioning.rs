@@ -9,6 +9,7 @@ use std::ops::{Range, RangeInclusive};
 use tribunal::event::{ClientFact, Fact};
 use tribunal::scenario::Scenario;
 use tribunal::trial::Trial;
+use tribunal_tests::run_text;
 
 /// Asserts that the median number of unsuccessful sends over five seeds is within the range that the Java client showed.
 #[track_caller]
@@ -63,8 +64,7 @@ fn a_leader_receives_records_again_once_it_is_available() {
         topic = "clicks"
         config = { "partitioner.availability.timeout.ms" = 200 }
         load = { rate = 100, keys = 0, value-bytes = 2000 }"#;
-    let scenario = Scenario::read(text, "adaptive.toml").unwrap_or_else(|error| panic!("{error}"));
-    let outcome = Trial::of(&scenario).run(1);
+    let outcome = run_text(text, 1);
     let sent_to_b1 = |seconds: Range<u64>| {
         let within = outcome.events().iter().filter(|event| seconds.contains(&(event.at.0 / 1_000_000)));
         let partitions = within.filter_map(|event| match &event.fact {
@@ -90,8 +90,7 @@ fn a_librdkafka_partitioner_spreads_records_without_filling_a_batch() {
         topic = "clicks"
         config = { "batch.size" = 1000000, "partitioner" = "consistent_random" }
         load = { from = "1s", until = "11s", rate = 40, keys = 0 }"#;
-    let scenario = Scenario::read(text, "sticky.toml").unwrap_or_else(|error| panic!("{error}"));
-    let outcome = Trial::of(&scenario).run(1);
+    let outcome = run_text(text, 1);
     for number in 0..3 {
         let is_sent = |fact: &Fact| matches!(fact, Fact::Client(ClientFact::SendInvoked { partition, .. }) if partition.partition.0 == number);
         assert!(outcome.events().iter().filter(|event| is_sent(&event.fact)).count() > 100, "partition {number}");

@@ -1,6 +1,6 @@
 //! Tests response faults, which drop a response, delay it, or replace it with an error. The tests check the cluster's state, the
 //! client's view and the trace.
-#![allow(clippy::expect_used, clippy::indexing_slicing, reason = "a test that finds nothing there fails, as it should")]
+#![allow(clippy::indexing_slicing, reason = "a test that finds nothing there fails, as it should")]
 
 use tribunal::error::ErrorCode;
 use tribunal::event::{
@@ -12,6 +12,7 @@ use tribunal::time::Duration;
 use tribunal::trace::{View, cause};
 use tribunal::trial::what_if::{self, Target};
 use tribunal::trial::{Outcome, Trial};
+use tribunal_tests::{run_text, valid};
 
 /// Runs a producer that sends one record every 100 ms, one request at a time, under the given faults.
 fn run(producer: &str, faults: &[&str]) -> Outcome {
@@ -22,12 +23,7 @@ fn run(producer: &str, faults: &[&str]) -> Outcome {
          topic = \"orders\"\nload = {{ from = \"1100ms\", until = \"2100ms\", rate = 10 }}\n{producer}\n[[producers]]\nid = \"p2\"\n\
          topic = \"bills\"\nload = {{ from = \"1150ms\", until = \"2100ms\", rate = 10 }}\n{faults}"
     );
-    let scenario = Scenario::read(&text, "answers.toml").unwrap_or_else(|mistake| panic!("{mistake}\n{text}"));
-    Trial::of(&scenario).run(1)
-}
-
-fn events(outcome: &Outcome) -> &[Event] {
-    &outcome.trace.as_ref().expect("it was kept").events
+    run_text(&text, 1)
 }
 
 fn message(events: &[Event], sent: Step) -> &MessageFacts {
@@ -52,7 +48,7 @@ fn appended(events: &[Event], before: Step) -> usize {
 #[test]
 fn a_dropped_answer_is_that_of_a_request_that_was_carried_out() {
     let outcome = run("config = { retries = 0, \"enable.idempotence\" = false }", &["answer = \"Produce=drop,client=p1\""]);
-    let events = events(&outcome);
+    let events = outcome.events();
     let dropped: Vec<&Event> = events
         .iter()
         .filter(|event| {
@@ -74,7 +70,7 @@ fn a_dropped_answer_is_that_of_a_request_that_was_carried_out() {
 #[test]
 fn a_refused_request_is_not_carried_out_and_the_failed_send_names_the_fault() {
     let outcome = run("", &["answer = \"Produce=INVALID_RECORD,topic=orders,from=2\""]);
-    let events = events(&outcome);
+    let events = outcome.events();
     let refused = events.iter().find_map(|event| match event.fact {
         Fact::Network(NetworkFact::RequestRefused { sent, code, fault, .. }) => Some((event.step, sent, code, fault)),
         _ => None,
@@ -98,7 +94,7 @@ fn each_fault_acts_and_a_delay_takes_its_time() {
     let faults =
         ["answer = \"Produce=1ms,times=always,client=p1\"\nheal = \"never\"", "answer = \"Produce=drop,from=3,client=p1\""];
     let outcome = run("", &faults);
-    let events = events(&outcome);
+    let events = outcome.events();
     let times: Vec<(Duration, bool)> = events
         .iter()
         .filter_map(|event| {
@@ -135,7 +131,7 @@ fn the_late_answers_of_a_server_end_with_it() {
     let crash = "delay-after = \"200ms\"\nafter = \"p1 ack 1\"\ncrash = \"b1\"";
     let faults = format!("answer = \"Produce=500ms,client=p1,from=2\"\n[[faults]]\n{crash}");
     let outcome = run("", &[&faults]);
-    let events = events(&outcome);
+    let events = outcome.events();
     let late = events.iter().find_map(|event| match event.fact {
         Fact::Network(NetworkFact::MessageDelayed { sent, fault: Some(FaultIndex(0)), .. }) => Some(sent),
         _ => None,
@@ -156,20 +152,21 @@ fn the_answer_at_the_cursor_can_be_dropped() {
     let scenario = Scenario::read(text, "lost-ack").expect("it has no mistake");
     let before = Trial::of(&scenario).run(scenario.seed);
     let is_answer = |event: &&Event| matches!(&event.fact, Fact::Network(NetworkFact::MessageSent { message, .. }) if message.api == ApiKey::Produce && message.is_response);
-    let answers: Vec<&Event> = events(&before).iter().filter(is_answer).collect();
+    let answers: Vec<&Event> = before.events().iter().filter(is_answer).collect();
     assert!(answers.len() > 1);
     for answer in answers {
         let names = before.trace.as_ref().expect("it was kept").names();
-        let changes = what_if::changes(&scenario, events(&before), &names, &View::new(), Target::Message(answer.step));
+        let changes = what_if::changes(&scenario, before.events(), &names, &View::new(), Target::Message(answer.step));
         let change = changes.iter().find(|change| change.text.contains("is dropped")).expect("it can be dropped");
         let after = Trial::of(&change.argument.apply(&scenario).expect("it has no mistake")).run(scenario.seed);
-        let dropped: Vec<_> = events(&after)
+        let dropped: Vec<_> = after
+            .events()
             .iter()
             .filter_map(|event| match event.fact {
                 Fact::Network(NetworkFact::MessageDropped { sent, why: DropReason::Disconnected, .. }) => Some(sent),
                 _ => None,
             })
-            .map(|sent| events(&after)[usize::try_from(sent.0).expect("a step fits")].at)
+            .map(|sent| after.events()[usize::try_from(sent.0).expect("a step fits")].at)
             .collect();
         assert_eq!(dropped, [answer.at]);
     }
@@ -194,9 +191,9 @@ fn an_injected_unknown_member_id_removes_the_member() {
             consumers = [{{ id = "c1", group = "g", topics = ["orders"], config = {{ "group.protocol" = "{protocol}" }} }}]
             faults = [{{ at = "20s", response = "{api}=UNKNOWN_MEMBER_ID" }}]"#
         );
-        let scenario = Scenario::read(&text, "unknown-member.toml").unwrap_or_else(|error| panic!("{error}"));
+        let scenario = valid(&text);
         let outcome = Trial::of(&scenario).run(1);
-        let events = events(&outcome);
+        let events = outcome.events();
         let refused = events.iter().find(|event| matches!(event.fact, Fact::Network(NetworkFact::RequestRefused { .. })));
         let refused = refused.expect("the fault fired");
         let left: Vec<_> = events.iter().filter(|event| matches!(event.fact, Fact::Group(GroupFact::MemberLeft { .. }))).collect();

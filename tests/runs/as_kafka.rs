@@ -2,8 +2,6 @@
 //! asserts that a simulated client sees what a real client saw, within the measured range.
 //!
 //! The scenarios are in `tests/as-kafka`. To view one, run `tribunal run tests/as-kafka/NAME.toml --all`.
-#![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
-
 mod lived;
 
 use lived::{Lived, clients, lived};

@@ -5,14 +5,8 @@ use std::collections::BTreeMap;
 
 use tribunal::event::{CloseReason, Event, Fact, NetworkFact, Purpose};
 use tribunal::ids::{ProcessId, Step};
-use tribunal::scenario::Scenario;
 use tribunal::time::Duration;
-use tribunal::trial::{Outcome, Trial};
-
-fn run(text: &str, seed: u64) -> Outcome {
-    let scenario = Scenario::read(text, "connections.toml").unwrap_or_else(|error| panic!("{error}"));
-    Trial::of(&scenario).run(seed)
-}
+use tribunal_tests::run_text;
 
 /// Asserts that each connection delivers its messages in send order, and that it skips no message. Returns the number of messages
 /// that had to wait for a retransmission.
@@ -61,7 +55,7 @@ fn a_delayed_request_does_not_overtake_requests_that_wait_for_retransmission() {
             { pin = "workload-time p3 #5 = 85180" },
             { pin = "delay p3->b2 produce #2 = 292289us" },
         ]"#;
-    let outcome = run(text, 1);
+    let outcome = run_text(text, 1);
     assert!(assert_in_order(outcome.events(), "overtaken") >= 4);
     assert!(outcome.counts.acked >= 8, "{:?}", outcome.counts);
 }
@@ -102,14 +96,14 @@ fn unreliable_link(seed: u64) -> String {
 #[test]
 fn every_connection_keeps_its_order_under_random_link_faults() {
     let held: usize =
-        (0..300).map(|seed| assert_in_order(run(&unreliable_link(seed), seed).events(), &format!("seed {seed}"))).sum();
+        (0..300).map(|seed| assert_in_order(run_text(&unreliable_link(seed), seed).events(), &format!("seed {seed}"))).sum();
     assert!(held > 1_000, "only {held} messages waited for a retransmission");
 }
 
 /// Returns the duration of each connection attempt that timed out.
 fn setup_timeouts(text: &str) -> Vec<Duration> {
     let (mut opened, mut timeouts) = (BTreeMap::new(), Vec::new());
-    for event in run(text, 1).events() {
+    for event in run_text(text, 1).events() {
         match event.fact {
             Fact::Network(NetworkFact::ConnectionOpened { connection, .. }) => {
                 opened.insert(connection, event.at);

@@ -1,14 +1,12 @@
 //! Tests the times, causes and fixes in the explanation of a loss and in the client summary.
-#![allow(clippy::expect_used, reason = "a test fails if an expected value is missing")]
-
 use tribunal::check::Status;
 use tribunal::check::loss::Explanation;
 use tribunal::scenario::{Scenario, embedded};
 use tribunal::trial::Trial;
+use tribunal_tests::valid;
 
 fn read(body: &str) -> Scenario {
-    let text = format!("name = \"loss\"\nedition = 2\nprofile = \"kafka\"\nduration = \"130s\"\n{body}");
-    Scenario::read(&text, "loss.toml").unwrap_or_else(|error| panic!("{error}"))
+    valid(&format!("name = \"loss\"\nedition = 2\nprofile = \"kafka\"\nduration = \"130s\"\n{body}"))
 }
 
 /// Returns the explanation of a violated check and the client summary.

@@ -1,6 +1,4 @@
 //! Tests situations that look like violations but are not, and a leaderless partition that must not look like a recovery.
-#![allow(clippy::expect_used, reason = "a test fails if an expected value is missing")]
-
 use tribunal::check::{KafkaFault, Status};
 use tribunal::event::{Fact, LogFact};
 use tribunal::scenario::Scenario;

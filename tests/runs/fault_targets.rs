@@ -1,6 +1,4 @@
 //! Tests faults that target a transaction coordinator, or an application in a served cluster.
-#![allow(clippy::expect_used, reason = "a test fails if an expected value is missing")]
-
 use tribunal::context::Message;
 use tribunal::event::{Fact, FaultFact};
 use tribunal::ids::{BrokerId, CorrelationId, ProcessId};

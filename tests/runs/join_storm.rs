@@ -2,8 +2,7 @@
 //! partitions per member.
 
 use tribunal::event::{Fact, GroupFact, GroupState};
-use tribunal::scenario::Scenario;
-use tribunal::trial::Trial;
+use tribunal_tests::run_text;
 
 const MEMBERS: usize = 200;
 const PARTITIONS: usize = 400;
@@ -15,8 +14,7 @@ fn storm(config: &str) -> (Vec<usize>, usize) {
          partitions = {PARTITIONS}\nreplication-factor = 1\n[[consumers]]\nid = \"c\"\ncount = {MEMBERS}\nstart = \"3s\"\n\
          group = \"g1\"\ntopics = [\"orders\"]\nconfig = {{ {config} }}\n"
     );
-    let scenario = Scenario::read(&text, "join-storm.toml").unwrap_or_else(|mistake| panic!("{mistake}"));
-    let outcome = Trial::of(&scenario).run(1);
+    let outcome = run_text(&text, 1);
     assert_ne!(outcome.met, Some(false), "{:?}", outcome.miscounts);
     let (mut plan, mut plans, mut is_stable) = (Vec::new(), 0, false);
     for event in &outcome.trace.as_ref().expect("it was kept").events {

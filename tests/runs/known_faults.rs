@@ -1,6 +1,4 @@
 //! Tests that when a run hits a known Apache Kafka bug, the bug is reported but does not make the run fail.
-#![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
-
 use tribunal::check::{KafkaFault, Status};
 use tribunal::scenario::{Scenario, embedded};
 use tribunal::trial::Trial;

@@ -1,14 +1,13 @@
 //! Tests clusters with many partitions, most of which are idle at any time.
 
 use tribunal::event::{ClientFact, Fact, LogFact, ReplicaFact};
-use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant};
-use tribunal::trial::{Outcome, Trial};
+use tribunal::trial::Outcome;
+use tribunal_tests::run_text;
 
 fn run(duration: &str, body: &str) -> Outcome {
     let text = format!("name = \"many\"\nedition = 2\nduration = \"{duration}\"\ncluster = {{ brokers = 3 }}\n{body}");
-    let scenario = Scenario::read(&text, "many.toml").unwrap_or_else(|error| panic!("{error}"));
-    Trial::of(&scenario).run(1)
+    run_text(&text, 1)
 }
 
 fn times(outcome: &Outcome, is_meant: impl Fn(&Fact) -> bool) -> Vec<Instant> {

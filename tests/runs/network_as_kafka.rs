@@ -2,24 +2,20 @@
 //! leader per machine. Each test compares the longest write stall on any partition with the measured value.
 //!
 //! The cluster and its clients are defined in `tests/as-kafka/network.toml`, and each test adds its own fault.
-#![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
-
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use tribunal::event::{ClientFact, CloseReason, Event, Fact, NetworkFact, RaftFact, ReplicaFact};
 use tribunal::ids::{BrokerId, ProcessId, TopicPartition};
-use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant};
-use tribunal::trial::Trial;
+use tribunal_tests::run_text;
 
 /// The time at which each fault is injected. The leaders check their ISRs every 15 s, and the fault starts between two of those
 /// checks.
 const STRIKES: &str = "38s";
 
 fn run(text: &str, seed: u64) -> Vec<Event> {
-    let scenario = Scenario::read(text, "network.toml").unwrap_or_else(|mistake| panic!("{mistake}"));
-    let outcome = Trial::of(&scenario).run(seed);
+    let outcome = run_text(text, seed);
     outcome.trace.expect("it was kept").events
 }
 

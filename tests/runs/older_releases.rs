@@ -1,12 +1,9 @@
 //! Tests the behavior differences between Kafka releases. Each test runs the same cluster with two values of
 //! `[cluster] kafka = "…"`: the last release with the old behavior and the first release with the new behavior.
-#![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
-
 use tribunal::error::ErrorCode;
 use tribunal::event::{ApiKey, ClientFact, ControllerFact, Event, Fact};
 use tribunal::ids::BrokerId;
-use tribunal::scenario::Scenario;
-use tribunal::trial::Trial;
+use tribunal_tests::run_text;
 
 const WRITER: &str = "[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = { acks = \"all\" }\n\
                       load = { from = \"3s\", until = \"28s\", rate = 20, keys = 4 }\n";
@@ -16,8 +13,7 @@ fn run(kafka: &str, parts: &str) -> Vec<Event> {
     let text = format!(
         "name = \"older\"\nstory = \"An older release.\"\nduration = \"30s\"\n\n[cluster]\nbrokers = 3\nkafka = \"{kafka}\"\n\n{parts}"
     );
-    let scenario = Scenario::read(&text, "older.toml").unwrap_or_else(|mistake| panic!("{mistake}\n{text}"));
-    let outcome = Trial::of(&scenario).run(1);
+    let outcome = run_text(&text, 1);
     outcome.trace.expect("it was kept").events
 }
 

@@ -1,9 +1,6 @@
 //! Tests a transactional batch that the broker rejects permanently while a later batch is in flight.
-#![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
-
 use tribunal::event::{ClientFact, Event, Fact, TransactionCall};
-use tribunal::scenario::Scenario;
-use tribunal::trial::Trial;
+use tribunal_tests::run_text;
 
 /// A scenario whose first record is too large for its topic. The second record is sent before the producer sees the error.
 const TOO_LARGE: &str = "name = \"refused-batch\"\nstory = \"A record is too large.\"\nedition = 2\nprofile = \"kafka\"\n\
@@ -18,8 +15,7 @@ const TOO_LARGE: &str = "name = \"refused-batch\"\nstory = \"A record is too lar
 fn does_not_hold_up_the_abort() {
     let large = "x".repeat(400);
     let text = format!("{TOO_LARGE}send = [{{ at = \"10s\", value = \"{large}\" }}, {{ at = \"10.0005s\", value = \"small\" }}]\n");
-    let scenario = Scenario::read(&text, "refused.toml").unwrap_or_else(|mistake| panic!("{mistake}\n{text}"));
-    let outcome = Trial::of(&scenario).run(1);
+    let outcome = run_text(&text, 1);
     let events = outcome.trace.expect("it was kept").events;
     let is_aborted = |event: &&Event| {
         matches!(event.fact, Fact::Client(ClientFact::TransactionReturned { call: TransactionCall::Abort, code: None, .. }))

@@ -1,14 +1,13 @@
 //! Tests the scenario features that act on a cluster: shutdowns, rolling restarts, racks, triggers, disk failures, admin commands,
 //! counts, releases, and combined roles. Each test runs a small scenario and inspects its events.
-#![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
-
 use tribunal::config::{IsrEligibility, Switch};
 use tribunal::event::Acks;
 use tribunal::event::{ClientFact, ControllerFact, DiskFault, Event, Fact, FaultFact, NetworkFact, Purpose, RaftFact, WorldFact};
 use tribunal::ids::{BrokerId, ProcessId};
 use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant};
-use tribunal::trial::{self, Outcome, Trial};
+use tribunal::trial::{self, Outcome};
+use tribunal_tests::run_text;
 
 const B1: ProcessId = ProcessId::Broker(BrokerId(1));
 const K2: ProcessId = ProcessId::Controller(2);
@@ -20,16 +19,11 @@ fn run(head: &str, body: &str) -> Outcome {
          assignment = [[1, 2, 3]]\nconfig = {{ \"min.insync.replicas\" = 2 }}\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
          load = {{ from = \"1s\", until = \"4s\", rate = 50 }}\n{body}"
     );
-    let scenario = Scenario::read(&text, "ability.toml").unwrap_or_else(|mistake| panic!("{mistake}\n{text}"));
-    Trial::of(&scenario).run(1)
-}
-
-fn events(outcome: &Outcome) -> &[Event] {
-    &outcome.trace.as_ref().expect("it was kept").events
+    run_text(&text, 1)
 }
 
 fn times(outcome: &Outcome, is_meant: impl Fn(&Event) -> bool) -> Vec<Instant> {
-    events(outcome).iter().filter(|event| is_meant(event)).map(|event| event.at).collect()
+    outcome.events().iter().filter(|event| is_meant(event)).map(|event| event.at).collect()
 }
 
 fn first(outcome: &Outcome, is_meant: impl Fn(&Event) -> bool) -> Instant {
@@ -58,7 +52,7 @@ fn a_rolling_restart_asks_the_next_server_only_when_the_one_before_is_back() {
     let outcome = run("controllers = 3", "[[faults]]\nat = \"2s\"\nrolling-restart = true\npause-between = \"100ms\"\n");
     let mut down: Option<ProcessId> = None;
     let mut order = Vec::new();
-    for event in events(&outcome) {
+    for event in outcome.events() {
         match &event.fact {
             Fact::World(WorldFact::ShutdownRequested {}) => {
                 assert_eq!(down, None, "{} is shut down while another is away", event.process);
@@ -102,7 +96,7 @@ fn messages_take_as_long_as_their_racks_are_apart() {
     let network = "[network]\nlatency = [\"1ms\", \"1ms\"]\nbetween = [{ racks = [\"A\", \"B\"], latency = [\"7ms\", \"7ms\"] }]\n";
     let outcome = run("racks = [\"A\", \"B\", \"B\"]", network);
     let travel = |from: u16, to: u16| {
-        let sent = events(&outcome).iter().find(|event| {
+        let sent = outcome.events().iter().find(|event| {
             let to = ProcessId::Broker(BrokerId(to));
             event.process == ProcessId::Broker(BrokerId(from))
                 && matches!(&event.fact, Fact::Network(NetworkFact::MessageSent { to: whom, message }) if *whom == to && message.purpose == Purpose::Fetcher)
@@ -125,7 +119,8 @@ fn a_whole_rack_goes_down_at_once() {
         "controllers = 3\nracks = [\"A\", \"A\", \"B\"]\ncontroller-racks = [\"A\", \"B\", \"B\"]",
         "[[faults]]\nat = \"2s\"\npower-off = \"rack(A)\"\nrestart-after = \"1s\"\n",
     );
-    let mut died: Vec<_> = events(&outcome)
+    let mut died: Vec<_> = outcome
+        .events()
         .iter()
         .filter(|event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })))
         .map(|event| (event.at, event.process.to_string()))
@@ -139,7 +134,8 @@ fn a_whole_rack_goes_down_at_once() {
 fn a_failing_disk_is_told_and_is_proof_of_its_fault() {
     let outcome =
         run("", "[[faults]]\nat = \"2s\"\ndisk = { of = \"b2\", fault = \"write-fails\", file = \"orders-0\", times = 1 }\n");
-    let failed = events(&outcome)
+    let failed = outcome
+        .events()
         .iter()
         .filter(|event| matches!(event.fact, Fact::World(WorldFact::DiskFaulted { fault: DiskFault::WriteFailed, .. })));
     assert_eq!(failed.map(|event| event.process).collect::<Vec<_>>(), [ProcessId::Broker(BrokerId(2))]);
@@ -174,7 +170,7 @@ fn what_an_operator_asks_is_answered_with_kafkas_own_codes() {
         order("3s", "remove-voter k1"),
     ];
     let outcome = run("", &body.concat());
-    let answers = events(&outcome).iter().filter_map(|event| match &event.fact {
+    let answers = outcome.events().iter().filter_map(|event| match &event.fact {
         Fact::Client(ClientFact::AdminAnswered { code, .. }) => {
             Some(code.map_or_else(|| "done".to_owned(), |code| code.to_string()))
         }

@@ -1,7 +1,5 @@
 //! Tests the scenario features for consumers and their applications. Each test parses a small scenario, or runs it and inspects its
 //! events.
-#![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
-
 mod stages;
 
 use std::collections::BTreeMap;
@@ -15,6 +13,7 @@ use tribunal::ids::{BrokerId, Offset, ProcessId};
 use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant, Timestamp};
 use tribunal::trial::{Outcome, Trial};
+use tribunal_tests::valid;
 
 /// The common prefix of every test scenario.
 const HEAD: &str = "name = \"group\"\nduration = \"8s\"\nluck = \"none\"\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\n\
@@ -22,24 +21,19 @@ const HEAD: &str = "name = \"group\"\nduration = \"8s\"\nluck = \"none\"\n[clust
                     load = { from = \"1s\", until = \"4s\", rate = 50 }\n";
 
 fn read(body: &str) -> Scenario {
-    let text = format!("{HEAD}{body}");
-    Scenario::read(&text, "group.toml").unwrap_or_else(|mistake| panic!("{mistake}\n{text}"))
+    valid(&format!("{HEAD}{body}"))
 }
 
 fn run(body: &str) -> Outcome {
     Trial::of(&read(body)).run(1)
 }
 
-fn events(outcome: &Outcome) -> &[Event] {
-    &outcome.trace.as_ref().expect("it was kept").events
-}
-
 fn of(outcome: &Outcome, client: u16) -> impl Iterator<Item = &Event> {
-    events(outcome).iter().filter(move |event| event.process == ProcessId::Client(client))
+    outcome.events().iter().filter(move |event| event.process == ProcessId::Client(client))
 }
 
 fn first(outcome: &Outcome, is_meant: impl Fn(&Event) -> bool) -> &Event {
-    events(outcome).iter().find(|event| is_meant(event)).expect("it happened")
+    outcome.events().iter().find(|event| is_meant(event)).expect("it happened")
 }
 
 fn at_ms(ms: u64) -> Instant {
@@ -202,7 +196,7 @@ fn a_record_is_processed_because_of_the_poll_that_has_it() {
     let outcome = run("[[consumers]]\nid = \"c1\"\ngroup = \"g1\"\ntopics = [\"orders\"]\n\
                        config = { \"auto.offset.reset\" = \"earliest\", \"max.poll.records\" = 7 }\n\
                        processing = { per-record = \"3ms\", commit = \"after\" }\n");
-    let cause = |event: &Event| events(&outcome).iter().find(|other| other.step == event.trail.cause).expect("it has a cause");
+    let cause = |event: &Event| outcome.events().iter().find(|other| other.step == event.trail.cause).expect("it has a cause");
     let mut processed = 0;
     for event in of(&outcome, 2) {
         let Fact::Client(ClientFact::RecordProcessed { partition, offset, .. }) = &event.fact else { continue };
@@ -222,7 +216,7 @@ const MEMBERS: &str = "[[consumers]]\nid = \"c\"\ncount = 2\ngroup = \"g1\"\ntop
                        topics = [\"orders\"]\nconfig = { \"auto.offset.reset\" = \"earliest\", \"group.protocol\" = \"consumer\" }\n";
 
 fn crashes(outcome: &Outcome) -> Vec<(Instant, ProcessId)> {
-    let crashed = events(outcome).iter().filter(|event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
+    let crashed = outcome.events().iter().filter(|event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
     crashed.map(|event| (event.at, event.process)).collect()
 }
 
@@ -232,7 +226,7 @@ fn a_groups_coordinator_and_the_owner_of_a_partition_can_be_struck() {
         "{MEMBERS}[[faults]]\nat = \"4s\"\ncrash = \"coordinator(g1)\"\nrestart-after = \"1s\"\n\
          [[faults]]\nat = \"4s\"\ncrash = \"owner(g1 orders-1)\"\nrestart-after = \"1s\"\n"
     ));
-    let before = events(&outcome).iter().filter(|event| event.at < at_ms(4_000));
+    let before = outcome.events().iter().filter(|event| event.at < at_ms(4_000));
     let mut owner = None;
     let mut coordinator = None;
     for event in before {
@@ -249,7 +243,7 @@ fn a_groups_coordinator_and_the_owner_of_a_partition_can_be_struck() {
     let mut expected = vec![coordinator, owner];
     expected.sort();
     assert_eq!(struck, expected);
-    let loaded = events(&outcome).iter().filter(|event| event.at > at_ms(4_000));
+    let loaded = outcome.events().iter().filter(|event| event.at > at_ms(4_000));
     let successors = loaded.filter(|event| matches!(event.fact, Fact::Group(GroupFact::CoordinatorLoaded { .. }))).count();
     assert!(successors > 0, "a successor takes the groups over");
     assert_eq!(outcome.met, Some(true));
@@ -316,7 +310,7 @@ fn an_operator_asks_about_groups_and_resets_them_once_nobody_is_in_them() {
         order("6.8s", "delete-group g1"),
     ];
     let outcome = run(&body.concat());
-    let answers = events(&outcome).iter().filter_map(|event| match &event.fact {
+    let answers = outcome.events().iter().filter_map(|event| match &event.fact {
         Fact::Client(ClientFact::AdminAnswered { code, .. }) => {
             Some(code.map_or_else(|| "done".to_owned(), |code| code.to_string()))
         }
@@ -337,7 +331,7 @@ fn an_operator_asks_about_groups_and_resets_them_once_nobody_is_in_them() {
         "done",
     ];
     assert_eq!(answers.collect::<Vec<_>>(), expected);
-    let stored = events(&outcome).iter().filter(|event| event.at > at_ms(5_900)).filter_map(|event| match &event.fact {
+    let stored = outcome.events().iter().filter(|event| event.at > at_ms(5_900)).filter_map(|event| match &event.fact {
         Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) if group.as_str() == "g1" => {
             Some((partition.partition.0, *offset))
         }
@@ -357,7 +351,7 @@ fn a_fault_waits_for_records_and_for_groups_that_no_scenario_lists() {
                 [[faults]]\nafter = \"group payments is Stable\"\ncrash = \"b3\"\nrestart-after = \"1ms\"\n";
     let outcome = run(body);
     let mut ends = BTreeMap::new();
-    let has_forty = events(&outcome).iter().find(|event| {
+    let has_forty = outcome.events().iter().find(|event| {
         if let Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, new, .. }) = &event.fact
             && outcome.trace.as_ref().expect("it was kept").names().topic(partition.topic) == "orders"
         {
@@ -365,7 +359,8 @@ fn a_fault_waits_for_records_and_for_groups_that_no_scenario_lists() {
         }
         ends.values().sum::<u64>() >= 40
     });
-    let struck: Vec<Instant> = events(&outcome)
+    let struck: Vec<Instant> = outcome
+        .events()
         .iter()
         .filter(|event| matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. })))
         .map(|event| event.at)

@@ -1,7 +1,5 @@
 //! End-to-end tests of users, ACLs, passwords, tokens and certificates. Individual authorizer decisions are tested in
 //! `machines/authorizer`, and the errors that real clients receive are tested in `clients/security`.
-#![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
-
 use tribunal::check::{Checks, Status};
 use tribunal::event::{ControllerFact, Event, Fact, FaultFact, NetworkFact, WorldFact};
 use tribunal::scenario::Scenario;

@@ -6,6 +6,7 @@ use tribunal::check::account::ProducerAccount;
 use tribunal::choice::Luck;
 use tribunal::trial::shrink::{Goal, ShrinkError, Shrunk, shrink, shrink_with_jobs};
 use tribunal::{Duration, Outcome, Scenario, Status, Trial, run, run_seeds};
+use tribunal_tests::valid;
 
 fn embedded(name: &str) -> Scenario {
     Scenario::embedded(name).expect("a story of the program").expect("a good scenario")
@@ -56,10 +57,6 @@ fn a_run_without_a_failure_is_refused_and_a_stopped_search_keeps_its_best() {
     assert_eq!(outcome.check("any-ack-durable").map(|check| check.status), Some(Status::Violated));
 }
 
-fn read(text: &str) -> Scenario {
-    Scenario::read(text, "test.toml").expect("the scenario is valid")
-}
-
 /// Shrinks the scenario and runs the text of the result, which must meet its own expectation without any warning.
 fn shrink_and_run(scenario: &Scenario, seed: u64, goal: &Goal) -> (Shrunk, Outcome) {
     let small = shrink(scenario, seed, goal, &mut |_| ControlFlow::Continue(())).expect("the run meets the goal");
@@ -70,7 +67,7 @@ fn shrink_and_run(scenario: &Scenario, seed: u64, goal: &Goal) -> (Shrunk, Outco
 }
 
 fn rerun(small: &Shrunk) -> Outcome {
-    let again = read(&small.scenario.text);
+    let again = valid(&small.scenario.text);
     Trial::of(&again).with_client_summary().run(again.seed)
 }
 
@@ -101,7 +98,7 @@ const POWER_FAILURE: &str = r#"faults = [{ at = "1.5s", power-off = "b1", restar
 
 #[test]
 fn a_violation_that_counts_only_because_it_is_expected_is_shrunk() {
-    let scenario = read(&format!("{ONE_RECORD}{DROPPED_RESPONSE}\nexpect = {{ violated = [\"no-duplicates\"] }}"));
+    let scenario = valid(&format!("{ONE_RECORD}{DROPPED_RESPONSE}\nexpect = {{ violated = [\"no-duplicates\"] }}"));
     let (small, outcome) = shrink_and_run(&scenario, 1, &Goal::Violated("no-duplicates".to_owned()));
     assert!(is_violated(&outcome, "no-duplicates") && small.size.events < small.before, "{}", small.scenario.text);
 }
@@ -124,7 +121,7 @@ fn the_result_expects_an_advisory_violation() {
 
 #[test]
 fn the_largest_seed_is_written_to_the_result() {
-    let scenario = read(&format!("seed = {:#x}{ONE_RECORD}{DROPPED_RESPONSE}", u64::MAX));
+    let scenario = valid(&format!("seed = {:#x}{ONE_RECORD}{DROPPED_RESPONSE}", u64::MAX));
     let seeded = scenario.with_randomness(Luck::Seeded).expect("the mode is valid");
     let small = shrink_nothing(&seeded, u64::MAX - 1, &Goal::Twice);
     assert!(rerun(&small).stored_again > 0, "{}", small.scenario.text);
@@ -134,16 +131,16 @@ fn the_largest_seed_is_written_to_the_result() {
 #[test]
 fn losses_and_duplicates_that_violate_no_check_are_shrunk() {
     let account = |outcome: Outcome| outcome.account.expect("the summary was requested");
-    let lost = read(&format!("{ONE_RECORD}{POWER_FAILURE}"));
+    let lost = valid(&format!("{ONE_RECORD}{POWER_FAILURE}"));
     assert!(run(&lost, 1).checks.iter().all(|check| check.status != Status::Violated));
     let (small, outcome) = shrink_and_run(&lost, 1, &Goal::lost());
     assert!(account(outcome).lost_records() == 1 && small.size.events < small.before, "{}", small.scenario.text);
 
-    let (small, outcome) = shrink_and_run(&read(&lost.text.replace("\"all\"", "\"0\"")), 1, &Goal::lost());
+    let (small, outcome) = shrink_and_run(&valid(&lost.text.replace("\"all\"", "\"0\"")), 1, &Goal::lost());
     let is_lost = |producer: &ProducerAccount| producer.never_stored + producer.stored_and_lost > 0;
     assert!(account(outcome).producers.iter().any(is_lost), "{}", small.scenario.text);
 
-    let (small, outcome) = shrink_and_run(&read(&format!("{ONE_RECORD}{DROPPED_RESPONSE}")), 1, &Goal::Twice);
+    let (small, outcome) = shrink_and_run(&valid(&format!("{ONE_RECORD}{DROPPED_RESPONSE}")), 1, &Goal::Twice);
     assert!(outcome.stored_again == 1 && small.size.events < small.before, "{}", small.scenario.text);
 }
 
@@ -163,7 +160,7 @@ faults = [{ at = "20s", pause = "coordinator(packers)", resume-after = "30s" }]
 #[test]
 fn a_wait_disappears_without_the_remaining_faults() {
     let length = Duration::from_secs(20);
-    let (small, _) = shrink_and_run(&read(PAUSED_COORDINATOR), 1, &Goal::Waited(length));
+    let (small, _) = shrink_and_run(&valid(PAUSED_COORDINATOR), 1, &Goal::Waited(length));
     assert!(longest_wait(&small.scenario) >= length && small.scenario.text.contains("pause = "), "{}", small.scenario.text);
     let without_faults = Scenario { faults: Vec::new(), ..small.scenario.clone() };
     assert!(longest_wait(&without_faults) <= Duration::from_secs(10), "{}", small.scenario.text);
@@ -175,7 +172,7 @@ fn a_wait_that_no_fault_causes_is_shrunk_without_faults_and_with_a_note() {
     let text = PAUSED_COORDINATOR.replace("brokers = 3", "brokers = 2").replace("factor = 3", "factor = 2");
     let length = Duration::from_secs(20);
     let (small, _) =
-        shrink_and_run(&read(&text.replace("coordinator(packers)", "b1").replace("30s", "1s")), 1, &Goal::Waited(length));
+        shrink_and_run(&valid(&text.replace("coordinator(packers)", "b1").replace("30s", "1s")), 1, &Goal::Waited(length));
     assert!(small.size.faults == 0 && longest_wait(&small.scenario) >= length, "{}", small.scenario.text);
     assert!(small.notes.iter().any(|note| note.starts_with("No fault causes this wait")), "{:?}", small.notes);
 }
@@ -183,7 +180,7 @@ fn a_wait_that_no_fault_causes_is_shrunk_without_faults_and_with_a_note() {
 #[test]
 fn random_faults_that_remain_are_counted() {
     let chaos = r#"chaos = { from = "1.1s", until = "4s", every = "300ms", lasts = ["200ms", "300ms"], kinds = ["pause"] }"#;
-    let scenario = read(&format!("{ONE_RECORD}{DROPPED_RESPONSE}\n{chaos}").replace("\"none\"", "\"seeded\""));
+    let scenario = valid(&format!("{ONE_RECORD}{DROPPED_RESPONSE}\n{chaos}").replace("\"none\"", "\"seeded\""));
     let mut first = None;
     let small = shrink(&scenario, 1, &Goal::Twice, &mut |size| {
         first.get_or_insert(*size);
@@ -198,7 +195,7 @@ fn random_faults_that_remain_are_counted() {
 #[test]
 fn a_stopped_search_still_removes_faults_that_never_fire() {
     let faults = r#"faults = [{ at = "5s", answer = "JoinGroup=drop" }, { at = "0.5s", answer = "Produce=drop" }]"#;
-    let small = shrink_nothing(&read(&format!("{ONE_RECORD}{faults}")), 1, &Goal::Twice);
+    let small = shrink_nothing(&valid(&format!("{ONE_RECORD}{faults}")), 1, &Goal::Twice);
     assert_eq!((small.size.faults, rerun(&small).warnings), (1, Vec::new()), "{}", small.scenario.text);
 }
 

@@ -117,20 +117,7 @@ fn files_have_at_most_600_lines() {
 }
 
 fn rust_files(root: &str) -> Vec<PathBuf> {
-    let mut files = Vec::new();
-    let mut folders = vec![PathBuf::from(root)];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder).expect("the folder can be read") {
-            let path = entry.expect("the folder can be read").path();
-            if path.is_dir() {
-                folders.push(path);
-            } else if path.extension().is_some_and(|extension| extension == "rs") {
-                files.push(path);
-            }
-        }
-    }
-    files.sort();
-    files
+    tribunal_tests::files_below(Path::new(root), "rs")
 }
 
 fn top_module(file: &Path) -> String {

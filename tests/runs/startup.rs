@@ -1,6 +1,4 @@
 //! Tests the order at the start of a run: the brokers come up, the topics are created, and then the clients use them.
-#![allow(clippy::expect_used, reason = "a test fails if an expected event is missing")]
-
 use std::collections::BTreeSet;
 
 use tribunal::event::{ControllerFact, Event, Fact, WorldFact};
@@ -9,6 +7,7 @@ use tribunal::live::{ClusterText, Live};
 use tribunal::scenario::Scenario;
 use tribunal::time::{Instant, Timestamp};
 use tribunal::trial::Trial;
+use tribunal_tests::valid;
 
 const AUTO_CREATE: &str = r#"cluster = { brokers = 3, config = { "auto.create.topics.enable" = true } }
 topics = [{ name = "orders", partitions = 3, replication-factor = 3 }]
@@ -17,8 +16,7 @@ consumers = [{ id = "billing", group = "g", topics = ["orders"] }]
 "#;
 
 fn scenario(duration: &str, body: &str) -> Scenario {
-    let text = format!("name = \"startup\"\nedition = 2\nprofile = \"kafka\"\nduration = \"{duration}\"\n{body}");
-    Scenario::read(&text, "startup.toml").unwrap_or_else(|error| panic!("{error}"))
+    valid(&format!("name = \"startup\"\nedition = 2\nprofile = \"kafka\"\nduration = \"{duration}\"\n{body}"))
 }
 
 fn events(scenario: &Scenario, seed: u64) -> Vec<Event> {

@@ -3,8 +3,6 @@
 //!
 //! Kafka's client makes its calls back to back, whereas each simulated call has a scheduled time. A slow call
 //! delays the producer's later calls, as it would in a single-threaded application.
-#![allow(clippy::expect_used, clippy::panic, reason = "a test may fail loudly")]
-
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::Arc;

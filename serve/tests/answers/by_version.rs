@@ -6,6 +6,7 @@
 
 use std::fmt::{Debug, Write as _};
 
+use bytes::Bytes;
 use tribunal_wire::messages::{
     add_offsets_to_txn, add_partitions_to_txn, add_raft_voter, alter_configs, alter_partition_reassignments,
     alter_replica_log_dirs, alter_user_scram_credentials as alter_users, api_versions, consumer_group_describe,
@@ -21,7 +22,7 @@ use tribunal_wire::messages::{
 use tribunal_wire::{APIS, NAMES, Uuid, Wire};
 
 use crate::client::{Client, Cluster, batch, code, produce_request, retry};
-use crate::groups::is_loading;
+use crate::groups::{is_loading, join_request};
 
 const RECORDED: &str = include_str!("kafka-errors.tsv");
 const UNKNOWN_ID: Uuid = Uuid([7; 16]);
@@ -83,16 +84,8 @@ impl Asked<'_> {
 
     /// Joins the group with a `group.instance.id` and returns the generation.
     fn static_member(&self) -> i32 {
-        let protocol = join_group::JoinGroupRequestProtocol { name: "range".to_owned(), ..Default::default() };
-        let request = join_group::JoinGroupRequest {
-            group_id: self.own.clone(),
-            session_timeout_ms: 30_000,
-            rebalance_timeout_ms: 30_000,
-            group_instance_id: Some("anna".to_owned()),
-            protocol_type: "consumer".to_owned(),
-            protocols: vec![protocol],
-            ..Default::default()
-        };
+        let request =
+            join_group::JoinGroupRequest { group_instance_id: Some("anna".to_owned()), ..join_request(&self.own, Bytes::new()) };
         let mut coordinator = self.cluster.coordinator(0, &self.own);
         retry(|| {
             let joined: join_group::JoinGroupResponse = coordinator.ask(11, 5, &request);
@@ -402,17 +395,8 @@ fn commit(asked: &Asked<'_>, generation: i32, group_instance_id: Option<String>)
 
 /// Sends a JoinGroup request. Member `bert` no longer owns the `group.instance.id`.
 fn join(asked: &Asked<'_>, member: &str, group_instance_id: Option<String>) -> String {
-    let protocol = join_group::JoinGroupRequestProtocol { name: "range".to_owned(), ..Default::default() };
-    let request = join_group::JoinGroupRequest {
-        group_id: asked.own.clone(),
-        session_timeout_ms: 30_000,
-        rebalance_timeout_ms: 30_000,
-        member_id: member.to_owned(),
-        group_instance_id: group_instance_id.filter(|_| asked.version >= 5),
-        protocol_type: "consumer".to_owned(),
-        protocols: vec![protocol],
-        ..Default::default()
-    };
+    let (member_id, group_instance_id) = (member.to_owned(), group_instance_id.filter(|_| asked.version >= 5));
+    let request = join_group::JoinGroupRequest { member_id, group_instance_id, ..join_request(&asked.own, Bytes::new()) };
     asked.of_group::<join_group::JoinGroupResponse>(&request)
 }
 

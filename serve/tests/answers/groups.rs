@@ -54,6 +54,18 @@ fn fetch_offset(coordinator: &mut Client, version: i16, group: &str) -> (i16, Of
     (fetched.error_code, fetched.topics.first().map(|topic| topic.partitions[0].clone()).unwrap_or_default())
 }
 
+/// Builds the first JoinGroup request of a consumer whose subscription is `metadata`.
+pub fn join_request(group: &str, metadata: Bytes) -> JoinGroupRequest {
+    JoinGroupRequest {
+        group_id: group.to_owned(),
+        session_timeout_ms: 30_000,
+        rebalance_timeout_ms: 30_000,
+        protocol_type: "consumer".to_owned(),
+        protocols: vec![JoinGroupRequestProtocol { name: "range".to_owned(), metadata, ..Default::default() }],
+        ..Default::default()
+    }
+}
+
 /// Clients that predate KIP-1082, such as Java 3.9, let the coordinator assign their member ID.
 #[test]
 fn a_member_without_an_id_gets_one_in_the_first_version() {
@@ -136,15 +148,7 @@ fn a_member_is_described_with_its_own_bytes() {
     let mut coordinator = cluster.coordinator(0, "packers");
     // These bytes are a version 0 subscription with user data.
     let metadata = Bytes::from_static(b"\0\0\0\0\0\x01\0\x06orders\0\0\0\x04mine");
-    let protocol = JoinGroupRequestProtocol { name: "range".to_owned(), metadata: metadata.clone(), ..Default::default() };
-    let mut request = JoinGroupRequest {
-        group_id: "packers".to_owned(),
-        session_timeout_ms: 30_000,
-        rebalance_timeout_ms: 30_000,
-        protocol_type: "consumer".to_owned(),
-        protocols: vec![protocol],
-        ..Default::default()
-    };
+    let mut request = join_request("packers", metadata.clone());
     let joined = retry(|| {
         let joined: JoinGroupResponse = coordinator.ask(11, 5, &request);
         request.member_id.clone_from(&joined.member_id);
@@ -174,16 +178,8 @@ fn a_worker_of_connect_is_not_let_into_a_group_of_consumers() {
     let cluster = Cluster::start();
     let mut coordinator = cluster.coordinator(0, "packers");
     let mut join = |protocol_type: &str| {
-        let protocol =
-            JoinGroupRequestProtocol { name: "range".to_owned(), metadata: Bytes::from_static(b"mine"), ..Default::default() };
-        let mut request = JoinGroupRequest {
-            group_id: "packers".to_owned(),
-            session_timeout_ms: 30_000,
-            rebalance_timeout_ms: 30_000,
-            protocol_type: protocol_type.to_owned(),
-            protocols: vec![protocol],
-            ..Default::default()
-        };
+        let mut request =
+            JoinGroupRequest { protocol_type: protocol_type.to_owned(), ..join_request("packers", Bytes::from_static(b"mine")) };
         retry(|| {
             let joined: JoinGroupResponse = coordinator.ask(11, 5, &request);
             request.member_id.clone_from(&joined.member_id);

@@ -69,7 +69,7 @@ pub(super) struct Sent {
 }
 
 /// The history so far and the resulting cluster state.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Cluster {
     pub(super) events: Vec<Event>,
     pub(super) logs: [Vec<(LeaderEpoch, Digest)>; 3],
@@ -91,22 +91,7 @@ pub(super) struct Cluster {
 impl Cluster {
     /// Creates three brokers, with b1 as the leader in epoch 0.
     pub(super) fn new() -> Self {
-        let mut cluster = Self {
-            events: Vec::new(),
-            logs: [Vec::new(), Vec::new(), Vec::new()],
-            isr: vec![1, 2, 3],
-            leader: 1,
-            epoch: LeaderEpoch(0),
-            high_watermark: 0,
-            partition_epoch: 0,
-            epochs: [Vec::new(), Vec::new(), Vec::new()],
-            metadata_end: Offset::ZERO,
-            shelf: Cleanings::default(),
-            lives: [1, 1, 1],
-            sends: 0,
-            position: 0,
-            now: Instant(0),
-        };
+        let mut cluster = Self { isr: vec![1, 2, 3], leader: 1, lives: [1, 1, 1], ..Self::default() };
         let names = [(b(1), "b1"), (b(2), "b2"), (b(3), "b3"), (PRODUCER, "p1"), (CONSUMER, "c1"), (SECOND, "c2")];
         let run = RunFacts {
             format: 1,

@@ -56,7 +56,6 @@ impl Bench {
     }
 
     /// Builds the response from a producer ID such as `7`, or from an error name.
-    #[allow(clippy::unused_self, clippy::needless_pass_by_ref_mut, reason = "as the other answers")]
     pub(super) fn identity(&mut self, _: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
         let reply = args.next_pos().ok_or("which id?")?;
         let result = match reply.parse() {

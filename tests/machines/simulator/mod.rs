@@ -5,24 +5,23 @@ mod bounds;
 mod messages;
 mod runs;
 
-use tribunal::choice::{Luck, Odds};
+use tribunal::choice::Odds;
 use tribunal::client::admin::AdminSetup;
 use tribunal::client::producer::ProducerSetup;
-use tribunal::config::{BrokerConfig, ProducerConfig, Profile, TopicConfig, Variants};
+use tribunal::config::{ProducerConfig, Profile, Variants};
 use tribunal::context::{Effect, Outgoing, Payload, ReplyTo};
 use tribunal::event::{Acks, CloseReason, ConnectionNumber, CrashKind, DropReason, Event, Fact, NetworkFact, Purpose};
 use tribunal::ids::{BrokerId, BrokerSet, CorrelationId, ProcessId, Step};
 use tribunal::protocol::{MetadataRequest, MetadataResponse, ProduceRequest, Request};
-use tribunal::scenario::{
-    Cluster, DiskSpec, Expectation, FaultAction, FaultSpec, Functions, NetworkSpec, ProducerSpec, Scenario, ScenarioKind, Target,
-    When,
-};
+use tribunal::scenario::{DiskSpec, FaultAction, FaultSpec, NetworkSpec, ProducerSpec, Scenario, Target, When};
 use tribunal::sim::world::World;
 use tribunal::time::{Duration, Instant};
 
 const B1: ProcessId = ProcessId::Broker(BrokerId(1));
 const B2: ProcessId = ProcessId::Broker(BrokerId(2));
 const P1: ProcessId = ProcessId::Client(1);
+const BASE: &str = "name = 'test'\nduration = '2s'\nprofile = 'fast'\n\
+    cluster = { brokers = 3, config = { 'auto.create.topics.enable' = true } }";
 
 /// Builds a scenario with three brokers, one controller, a producer and an admin client, in which every message takes exactly 1 ms.
 pub(super) fn scenario() -> Scenario {
@@ -47,56 +46,13 @@ pub(super) fn scenario() -> Scenario {
         api_timeout: Duration::from_secs(6),
     };
     Scenario {
-        file: String::new(),
-        geography: Default::default(),
-        name: "test".to_owned(),
-        kind: ScenarioKind::Story,
-        story: String::new(),
-        fixed_by: String::new(),
-        sources: Vec::new(),
         seed: 1,
-        duration: Duration::from_secs(2),
-        edition: 1,
-        profile: Profile::Fast,
-        luck: Luck::Seeded,
         heal_time: Duration::from_secs(1),
-        cluster: Cluster {
-            brokers: 3,
-            voters: 1,
-            standbys: 0,
-            is_combined: false,
-            racks: Vec::new(),
-            controller_racks: Vec::new(),
-            release: None,
-            servers: Vec::new(),
-            config: BrokerConfig::of(Profile::Fast),
-            topic_defaults: TopicConfig::of(Profile::Fast),
-        },
-        variants: Variants::default(),
-        functions: Functions::default(),
-        security: tribunal::scenario::Security::default(),
         network: NetworkSpec { latency: millisecond, between: Vec::new() },
         disk: DiskSpec { write: cheap, read: cheap, sync: cheap },
-        topics: Vec::new(),
         admin,
-        admin_commands: Vec::new(),
         producers: vec![ProducerSpec { setup: producer, start: Instant::ZERO, sends: Vec::new(), calls: Vec::new(), load: None }],
-        consumers: Vec::new(),
-        services: Vec::new(),
-        clocks: Vec::new(),
-        faults: Vec::new(),
-        chaos: None,
-        spares_single_copies: true,
-        is_swarm: false,
-        expect: Expectation::default(),
-        rules: Vec::new(),
-        guide: Vec::new(),
-        no_effect: Vec::new(),
-        notes: Vec::new(),
-        pins: Vec::new(),
-        vary: Vec::new(),
-        text: String::new(),
-        settings: Vec::new(),
+        ..tribunal_tests::valid(BASE)
     }
 }
 

@@ -11,7 +11,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::sync::atomic::{AtomicU32, Ordering};
 
 mod chapters;
 mod excerpts;
@@ -23,6 +22,7 @@ mod reference;
 use excerpts::{CHAPTERS, Excerpt};
 use glossary::glossary;
 use museum::museum;
+use tribunal_tests::files_below;
 
 use crate::files::Directory;
 use crate::process::stdout as text;
@@ -354,20 +354,6 @@ fn pages() -> BTreeMap<String, String> {
         }
     }
     pages
-}
-
-fn files_below(folder: &Path, extension: &str) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(folder).expect("the folder is there") {
-        let path = entry.expect("a folder can be listed").path();
-        if path.is_dir() {
-            found.extend(files_below(&path, extension));
-        } else if path.extension().is_some_and(|is| is == extension) {
-            found.push(path);
-        }
-    }
-    found.sort();
-    found
 }
 
 /// Returns the lines of output that the excerpt selects, with an ellipsis for each gap. Returns an error if a pattern matches no

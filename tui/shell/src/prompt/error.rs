@@ -107,9 +107,7 @@ impl CommandError {
         };
         Self::new(code, message)
     }
-}
 
-impl CommandError {
     /// Returns `NAME: message`, for use inside a longer line.
     pub(super) fn summary(&self) -> String {
         format!("{}: {}", self.code.name(), self.message)

@@ -1,0 +1,19 @@
+//! Lists the files of the repository.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// Returns the sorted paths of the files with the given extension in a directory and its subdirectories.
+pub fn files_below(folder: &Path, extension: &str) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(folder).expect("the folder is there") {
+        let path = entry.expect("a folder can be listed").path();
+        if path.is_dir() {
+            found.extend(files_below(&path, extension));
+        } else if path.extension().is_some_and(|is| is == extension) {
+            found.push(path);
+        }
+    }
+    found.sort();
+    found
+}
