@@ -10,6 +10,7 @@
 use std::io::{self, BufReader, Chain, Cursor, ErrorKind, Read};
 
 /// A reader that returns the contents of a text file as UTF-8. The reader streams, so the file may be larger than the memory.
+#[non_exhaustive]
 pub struct Decoded<R> {
     input: BufReader<Chain<Cursor<Vec<u8>>, R>>,
     /// The function that converts two bytes to a UTF-16 code unit, or `None` if the file is UTF-8.

@@ -67,11 +67,14 @@ pub use reader::swarm::LeftOut;
 pub use value::{Document, Literal};
 
 /// The former name of [`ClientAction`].
+#[doc(hidden)]
 #[deprecated(note = "renamed to `ClientAction`")]
 pub type Doing = ClientAction;
 /// The former name of [`DiskSpec`].
+#[doc(hidden)]
 #[deprecated(note = "renamed to `DiskSpec`")]
 pub type DiskLaw = DiskSpec;
 /// The former name of [`NetworkSpec`].
+#[doc(hidden)]
 #[deprecated(note = "renamed to `NetworkSpec`")]
 pub type NetworkLaw = NetworkSpec;

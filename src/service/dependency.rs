@@ -40,6 +40,7 @@ type StateCheck = Arc<dyn Fn(&DependencyState, &Topics<'_>) -> Option<String> + 
 ///
 /// If the service stops waiting for a request that is delayed or that a paused dependency has received, the request executes at that
 /// moment.
+#[non_exhaustive]
 pub struct Dependency<T> {
     process: ProcessId,
     state: Arc<Mutex<T>>,
@@ -184,6 +185,7 @@ impl<T, F: FnOnce(&mut T) -> R, R> Drop for Request<'_, T, F, R> {
 }
 
 /// The contents of the topics at the end of a run.
+#[non_exhaustive]
 pub struct Topics<'a> {
     applications: &'a Applications,
     scenario: &'a Scenario,

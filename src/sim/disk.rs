@@ -35,6 +35,7 @@ use bytes::Bytes;
 pub use faults::{DiskRule, Faulted, RuleScope, SECTOR_BYTES};
 
 /// A deprecated alias for [`RuleScope`].
+#[doc(hidden)]
 #[deprecated(note = "renamed to `RuleScope`")]
 pub type Place = RuleScope;
 

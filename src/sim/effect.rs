@@ -7,6 +7,7 @@ use std::fmt;
 use crate::time::Duration;
 
 /// A deprecated alias for [`Impact`].
+#[doc(hidden)]
 #[deprecated(note = "renamed to `Impact`")]
 pub type Proof = Impact;
 

@@ -52,6 +52,7 @@ const LONG_TURN: Duration = Duration::from_secs(1);
 pub type LocatedEvent = (Event, &'static Location<'static>);
 
 /// A deprecated alias for [`LocatedEvent`].
+#[doc(hidden)]
 #[deprecated(note = "renamed to `LocatedEvent`")]
 pub type Told = LocatedEvent;
 
@@ -105,6 +106,7 @@ impl Turn {
     }
 
     /// A deprecated alias for [`Turn::process_index`].
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `process_index`")]
     #[must_use]
     pub fn place(&self) -> ProcessIndex {

@@ -51,7 +51,7 @@ fn is_replica_fetch(event: &Event) -> bool {
 #[test]
 fn a_stuck_group_is_explained_by_its_load_its_conversion_and_its_joins() {
     let outcome = run(&Scenario::read(LOST_CONVERSION, "test.toml").expect("the scenario is valid"), 1);
-    let GroupFailure { group, causes, history } = failure(&outcome, "converges").expect("the group does not converge");
+    let GroupFailure { group, causes, history, .. } = failure(&outcome, "converges").expect("the group does not converge");
     assert_eq!((group.as_str(), causes), ("g", Vec::new()));
     let milestones = events(&outcome, &history).filter_map(|event| match &event.fact {
         Fact::Group(GroupFact::GroupLoaded { .. }) => Some("load"),

@@ -116,6 +116,21 @@ fn files_have_at_most_600_lines() {
     assert!(large.is_empty(), "split these files: {large:?}");
 }
 
+#[test]
+fn deprecated_items_are_hidden_from_the_documentation() {
+    let mut deprecated = Vec::new();
+    for file in [SOURCE, "../serve/src", "../rdkafka/src", "../tui"].into_iter().flat_map(rust_files) {
+        let text = fs::read_to_string(&file).expect("the file can be read");
+        let lines: Vec<&str> = text.lines().map(str::trim).collect();
+        let items = lines.split(|line| !line.starts_with("#[") && !line.starts_with("///"));
+        let items = items.filter(|attributes| attributes.iter().any(|line| line.starts_with("#[deprecated")));
+        deprecated.extend(items.map(|attributes| (file.clone(), attributes.contains(&"#[doc(hidden)]"))));
+    }
+    assert!(!deprecated.is_empty(), "the search finds the deprecated items");
+    deprecated.retain(|(_, is_hidden)| !is_hidden);
+    assert!(deprecated.is_empty(), "add #[doc(hidden)] to the deprecated items in these files: {deprecated:?}");
+}
+
 fn rust_files(root: &str) -> Vec<PathBuf> {
     tribunal_tests::files_below(Path::new(root), "rs")
 }

@@ -127,7 +127,7 @@ impl Link {
                     reports.push(Report::Error(RDKafkaErrorCode::BrokerTransportFailure, format!("{name}: Connection refused")));
                 }
             }
-            DisconnectionCause::Closed | DisconnectionCause::TimedOut => {
+            _ => {
                 // The connection had been established, so its next error is a new error.
                 errors.refusals.remove(&(broker, is_coordinator));
                 errors.all_down.take_if(|_| !is_coordinator && down.len() == 1);

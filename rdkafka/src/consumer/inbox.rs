@@ -102,7 +102,7 @@ impl Inbox {
                     self.due.1.extend(callback);
                 }
                 ClientNotice::AssignmentLost => self.is_lost = true,
-                ClientNotice::Topic(..) | ClientNotice::Transaction(..) => {}
+                _ => {}
             }
         }
         std::mem::take(&mut self.due)

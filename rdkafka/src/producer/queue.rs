@@ -165,7 +165,7 @@ impl<D> Queue<D> {
                     );
                 }
                 ClientNotice::Statistics(_) => self.events.push_back(Event::Report(Report::Statistics(self.statistics(link)))),
-                ClientNotice::QueueNonEmpty(_) | ClientNotice::AssignmentLost => {}
+                _ => {}
             }
         }
         due

@@ -13,6 +13,7 @@ use super::scram::random_text;
 
 /// A random secret that each request to the control port must contain.
 #[derive(Clone)]
+#[non_exhaustive]
 pub struct ControlToken(String);
 
 impl ControlToken {

@@ -16,6 +16,7 @@ use tribunal_model::ids::{ProcessId, Step, TopicId, TopicPartition};
 
 /// A violation that concerns a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct GroupFailure {
     pub group: GroupId,
     /// The violating event and its causes, up to the first replica fetch. The list is empty if the check failed because a deadline

@@ -110,6 +110,7 @@ pub type ConsumerQueue = Option<NamedPartition>;
 
 /// The position from which a consumer reads a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum StartAt {
     /// The group's committed offset, or the result of `auto.offset.reset` if there is none.
     Committed,
@@ -179,6 +180,7 @@ pub enum ClientReply {
 
 /// A change that a client reports without being asked.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum ClientNotice {
     Disconnected(Disconnection),
     /// A producer has new metadata for a topic. The result holds the leader of each partition, or the error with which sends fail.
@@ -205,6 +207,7 @@ pub struct Disconnection {
 
 /// The reason for a [`Disconnection`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum DisconnectionCause {
     /// An established connection was closed.
     Closed,

@@ -30,6 +30,7 @@ pub struct FlowSpec {
 
 /// A kind of detail in the Flow view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
 pub enum Layer {
     /// Producers, partitions, records and consumers. This layer is always shown.
     Base,

@@ -19,6 +19,7 @@ impl World {
     }
 
     /// A deprecated alias for [`World::process_count`].
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `process_count`")]
     #[must_use]
     pub fn place_count(&self) -> usize {

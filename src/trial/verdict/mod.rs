@@ -40,6 +40,7 @@ pub use scenario::{RunEvidence, ServiceCode};
 
 /// The overall result of a [`Verdict`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum VerdictStatus {
     Passed,
     Failed,

@@ -131,6 +131,7 @@ impl FailureKind {
 
 /// One reason why a run did not pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct FailureReason {
     /// The name of the violated check, or of the rule that failed, such as `faults` or `skipped`.
     pub check: &'static str,

@@ -21,6 +21,7 @@ const LISTED_MAX: usize = 3;
 /// ```
 #[derive(Clone, Debug, Default)]
 #[must_use]
+#[non_exhaustive]
 pub struct Requirements {
     counts: Vec<(String, u64)>,
     each: Vec<Each>,
@@ -39,6 +40,7 @@ struct Each {
 
 /// The result of one of the [`Requirements`].
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Requirement {
     /// A clause that states the requirement, such as `orders has 400 records`.
     pub description: String,
@@ -160,7 +162,7 @@ impl Each {
 
 /// Classifies a mismatch and describes it with a clause such as ``key `k838` has 2``. `from` is the input topic.
 fn describe_mismatch(mismatch: &Mismatch, from: &str) -> (FailureKind, String) {
-    let Mismatch { name, is_key, inputs, outputs } = mismatch;
+    let Mismatch { name, is_key, inputs, outputs, .. } = mismatch;
     let subject = format!("{} `{name}`", if *is_key { "key" } else { "value" });
     let kind = if outputs < inputs { FailureKind::MissingOutput } else { FailureKind::DuplicateOutput };
     match (inputs, outputs) {

@@ -23,6 +23,7 @@ const CONSUMED_COUNTS: [&str; 2] = ["processed", "reads"];
 
 /// Whether the code of a scenario's services took part in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum ServiceCode<'a> {
     /// The test provided functions for the services with these names. The test reports how the functions ended.
     Provided(&'a [&'a str]),
@@ -32,6 +33,7 @@ pub enum ServiceCode<'a> {
 
 /// The evidence for the verdict on a run of a scenario.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub struct RunEvidence<'a> {
     /// The scenario, with the settings that the run's seed selected.
     pub scenario: &'a Scenario,

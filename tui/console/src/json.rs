@@ -148,7 +148,7 @@ fn of_skipped(skipped: &Skipped) -> Value {
 }
 
 fn of_lag(lag: &TopicLag) -> Value {
-    let TopicLag { topic, longest_wait, until, peak, peak_at } = lag;
+    let TopicLag { topic, longest_wait, until, peak, peak_at, .. } = lag;
     json!({ "topic": topic, "longest_wait_us": longest_wait.0, "until": until.word(), "peak": peak, "peak_at_us": peak_at.0 })
 }
 

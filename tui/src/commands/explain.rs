@@ -74,7 +74,7 @@ impl Explain {
     }
 
     fn print_group(&self, trace: &Trace, check: &CheckResult, failure: &GroupFailure) -> Result<ExitVerdict, Problem> {
-        let GroupFailure { group, causes, history } = failure;
+        let GroupFailure { group, causes, history, .. } = failure;
         output::line(&format!("{}: {}", check.name, check.detail))?;
         self.print_causes(trace, causes)?;
         output::line(&format!("\nThe events of group {group} that led to this point, latest first:"))?;

@@ -17,6 +17,7 @@ const PROPAGATION_WITH_FAULTS: Duration = Duration::from_secs(1);
 
 /// A client process that terminated because of an error.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct ClientHalt {
     pub process: ProcessId,
     pub step: Step,
@@ -26,6 +27,7 @@ pub struct ClientHalt {
 
 /// The faults, groups and clients that took part in a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Activity {
     /// The faults that fired.
     pub fired: BTreeSet<FaultIndex>,

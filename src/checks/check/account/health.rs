@@ -13,6 +13,7 @@ use tribunal_model::time::{Duration, Instant};
 
 /// The replicas on one broker that were outside the ISR for the same reason at the end of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct OutOfSync {
     pub broker: String,
     /// The names of the partitions, starting with the partitions of application topics.
@@ -25,6 +26,7 @@ pub struct OutOfSync {
 
 /// A certificate that had expired and had not been renewed at the end of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct ExpiredCertificate {
     /// The name of the server or the user.
     pub holder: String,
@@ -35,6 +37,7 @@ pub struct ExpiredCertificate {
 
 /// The problems of the cluster that persist at the end of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Health {
     /// The replicas that had been outside the ISR for at least 5 s.
     pub out_of_sync: Vec<OutOfSync>,

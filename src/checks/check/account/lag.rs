@@ -10,6 +10,7 @@ use tribunal_model::time::{Duration, Instant};
 
 /// The event that ends a record's wait. The client summary uses the latest event that is visible for each group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Handled {
     /// A poll returned the record to a service, or to a consumer that does no processing.
     Read,
@@ -33,6 +34,7 @@ impl Handled {
 
 /// How far a consumer group or a standalone consumer fell behind in one topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct TopicLag {
     pub topic: String,
     /// The longest time from a record becoming readable until it was handled or the run ended. The time before the group started

@@ -209,6 +209,7 @@ pub struct Account {
 
 /// A topic that can never accept a write with `acks=all`.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct UnwritableTopic {
     pub topic: String,
     pub min_insync_replicas: usize,

@@ -48,6 +48,7 @@ impl SkipCause {
 
 /// The records of one partition that were skipped for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Skipped {
     pub topic: String,
     /// The partition's name, such as `orders-0`.

@@ -49,6 +49,7 @@ pub struct Explanation {
 
 /// An acknowledged record that was lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct LostRecord {
     /// The partition, offset and key: `orders-0, offset 1, key "E"`.
     pub description: String,
@@ -57,6 +58,7 @@ pub struct LostRecord {
 
 /// The advice at the end of a verdict.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Fix {
     /// The advice, in complete sentences.
     pub text: String,

@@ -14,6 +14,7 @@ use super::{counted, listed, plural};
 
 /// A process as it is named in a caption.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Actor {
     /// The producer of the `orders` topic.
     Shop,
@@ -83,6 +84,7 @@ impl Display for Records {
 
 /// The text for one step of the animation.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Caption {
     /// A produce request. If `replicated_by` is not empty, the caption also covers replication to those followers.
     Send {
@@ -181,6 +183,7 @@ pub enum Caption {
 
 /// The circumstances or the result of a produce request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum SendKind {
     /// The first write in the animation, whose caption introduces the producer and the leader.
     First,
@@ -233,6 +236,7 @@ pub enum Action {
 
 /// The replicas that have a record when it is acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Durability {
     LeaderOnly,
     Replicas(usize),
@@ -240,6 +244,7 @@ pub enum Durability {
 
 /// An intentional removal of records, which does not count as data loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Deletion {
     /// The log start offset advances.
     Retention,
@@ -249,6 +254,7 @@ pub enum Deletion {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Truncation {
     ToHighWatermark,
     /// The follower truncates its log to match the new leader, but another running broker still has the records.
@@ -259,6 +265,7 @@ pub enum Truncation {
 
 /// Whether a consumer commits before or after it processes the records.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum CommitOrder {
     BeforeProcessing(Records),
     AfterProcessing(Records),
@@ -266,6 +273,7 @@ pub enum CommitOrder {
 
 /// The reason why a process is not running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
 pub enum Outage {
     Crash,
     Shutdown,
@@ -284,6 +292,7 @@ pub enum Impact {
 
 /// Acknowledged records that a new leader does not have.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Gap {
     NeverReplicated(Records),
     Removed(Records),
@@ -291,6 +300,7 @@ pub enum Gap {
 
 /// The state of a record at the end of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Fate {
     Safe {
         brokers: usize,
@@ -470,6 +480,7 @@ fn ending(record: &Records, fate: &Fate) -> String {
 
 /// A short label that the animation draws on a process, a position in a log or a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
 pub enum Badge {
     Producer,
     Consumer,

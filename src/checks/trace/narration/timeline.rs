@@ -26,6 +26,7 @@ const ERRORS_MAX: usize = 3;
 
 /// One line of a timeline.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct TimelineLine {
     pub at: Instant,
     /// The subject of the sentence: a process, `network` or `fault`. For a summary line, this field is empty.

@@ -70,6 +70,7 @@ impl KafkaConsumer {
                 service.tail = count;
                 self.seek(Some(named), SeekTo::End, cx);
             }
+            other => unreachable!("the consumer handles every start position, but not {other:?}"),
         }
     }
 

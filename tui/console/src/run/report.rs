@@ -135,7 +135,7 @@ impl RunReport<'_> {
     fn print_timeline(&self, lines: &[TimelineLine]) -> Result<(), Problem> {
         output::line("")?;
         let width = lines.iter().map(|line| line.subject.chars().count()).max().unwrap_or(0);
-        for TimelineLine { at, subject, text, mark } in lines {
+        for TimelineLine { at, subject, text, mark, .. } in lines {
             let prefix = format!("{:>8}  {subject:<width$}  ", at.to_string());
             match mark {
                 Some(mark) => self.printer.row(Color::for_mark(*mark), &prefix, text)?,

@@ -113,7 +113,7 @@ impl TestReport<'_> {
         let errors = findings.errors.iter().map(|((api, error), count)| json!({ "api": api, "error": error, "times": count }));
         let slowest: BTreeMap<&String, u64> = findings.slowest.iter().map(|(group, wait)| (group, wait.0)).collect();
         let reasons = self.verdict.failures.iter().filter(|failure| failure.kind != FailureKind::ApplicationFailed);
-        let expected = self.verdict.requirements.iter().map(|Requirement { description, failure }| {
+        let expected = self.verdict.requirements.iter().map(|Requirement { description, failure, .. }| {
             json!({ "expected": description, "met": failure.is_none(), "instead": failure.as_ref().map(|failure| &failure.summary) })
         });
         json!({

@@ -174,7 +174,7 @@ impl Film<'_> {
             let icon = match actor {
                 Actor::Shop => Some(BASKET),
                 Actor::Warehouse => Some(HOUSE),
-                Actor::Named(_) => None,
+                _ => None,
             };
             if let Some(icon) = icon.filter(|_| !self.places.is_tall) {
                 let _ =

@@ -54,6 +54,7 @@ struct Named {
 /// A key whose record count differs between an input topic and its output topic. For records without a key, the value
 /// is used instead.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Mismatch {
     /// The key, or the value if `is_key` is false.
     pub name: String,

@@ -19,6 +19,7 @@ const NAME_MAX: usize = 40;
 
 /// A record that is involved in a problem.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct NamedRecord {
     /// A phrase such as ``key `k838` at offset 18 of orders-0``.
     pub description: String,
