@@ -27,6 +27,7 @@ const WRONG_THREAD: &str = "a simulated service must use its Kafka clients in it
 /// A handle to one of a service's Kafka clients. Clones refer to the same client.
 #[derive(Clone, Debug)]
 pub struct KafkaClient {
+    /// A service can keep a client beyond the end of its run, and that client must not keep the simulation alive.
     run: Weak<Shared>,
     service: usize,
     incarnation: Incarnation,
@@ -105,6 +106,7 @@ impl KafkaClient {
         if here.is_none() && self.is_alive() {
             let run = self.run.upgrade()?;
             run.services.get(self.service)?.note_panic(WRONG_THREAD);
+            // A destructor may call the client while its thread unwinds, and a second panic would abort the test process.
             assert!(std::thread::panicking(), "{WRONG_THREAD}");
         }
         here.filter(|here| here.running.is_alive())
@@ -128,6 +130,7 @@ impl KafkaClient {
     /// Sends a call to the client and discards the reply.
     pub fn tell(&self, call: ClientCall) {
         if let Some(here) = self.here() {
+            // Call numbers start at 1, so the host finds no waiting call for this reply and discards it.
             self.send(&here, 0, call);
         }
     }
@@ -164,6 +167,7 @@ impl KafkaClient {
     ///
     /// If the process crashes or the run ends during the wait, the calling task is terminated.
     pub fn wait_for_mail(&self, timeout: Option<Duration>) {
+        // After a crash, the call must still reach `block`, which terminates the task. Otherwise, a polling loop would never end.
         let Some(here) = self.here().or_else(|| self.own_thread()) else { return };
         let mut calls = here.running.calls();
         let (awaited, timeout) = (calls.next_mail(self.number), timeout.map(|timeout| calls.at_least_busy_wait(timeout)));

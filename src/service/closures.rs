@@ -143,6 +143,7 @@ impl Closures {
 
     /// Calls `release` to let one thread run, and waits until that thread has reached a gate or parked.
     fn hand_over(&mut self, release: impl FnOnce()) {
+        // The released thread takes closures from tokio's queue until it reaches a gate, so the queue must contain a gate first.
         if !self.is_gate_queued {
             self.queue_gate();
         }
@@ -190,6 +191,7 @@ impl Closures {
         while let Some(parked) = self.parked.pop() {
             self.hand_over(|| drop(parked));
         }
+        // A thread whose gate was never opened has no guards to drop.
         for gate in self.gates.iter().skip(self.unused) {
             if gate.send(GateOrder::Detach).is_ok() {
                 self.yielded.recv().ok();

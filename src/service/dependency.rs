@@ -141,6 +141,7 @@ impl<T, F: FnOnce(&mut T) -> R, R> Request<'_, T, F, R> {
             return ControlFlow::Break(Err(DependencyError::ConnectionLost));
         };
         let (incarnation, is_paused) = running.with_world(|world, _| (world.life(process), world.is_paused(process)));
+        // A restart breaks the connection too, so the request compares incarnations instead of checking that the dependency is up.
         match (self.connected_to, incarnation) {
             (None, None) => return ControlFlow::Break(Err(DependencyError::Refused)),
             (Some(_), _) if self.connected_to != incarnation => return ControlFlow::Break(Err(DependencyError::ConnectionLost)),
@@ -262,6 +263,7 @@ impl Definitions {
     /// Adds the results of the state checks to a verdict.
     pub(super) fn evaluate(&self, instances: &Instances, topics: &Topics<'_>, verdict: &mut Verdict) {
         for (DependencyDefinition { name, checks, .. }, (.., state)) in self.0.iter().zip(instances.0.iter()) {
+            // The verdict treats a dependency as a service that never used Kafka, so its failure needs different wording.
             let is_unused = |failure: &&mut FailureReason| failure.kind == FailureKind::NothingTested && failure.subject == *name;
             for failure in verdict.failures.iter_mut().filter(is_unused) {
                 let summary = format!("the dependency `{name}` executed no request, so nothing was tested");

@@ -8,7 +8,7 @@
 //! never runs while its process is paused or down.
 
 use std::rc::Rc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::sync::{Arc, Mutex};
 
 use super::calls::{Awaited, SHUTDOWN};
@@ -156,6 +156,7 @@ fn watch(batches: &Receiver<Vec<LocatedEvent>>, running: &Mutex<ActiveService>, 
             Err(RecvTimeoutError::Disconnected) => return None,
             Err(RecvTimeoutError::Timeout) => {
                 let running = locked(running);
+                // A slow run is not a stuck run, so the count starts again whenever service code has started or stopped.
                 looks = if running.number == number { looks + 1 } else { 0 };
                 number = running.number;
                 if looks >= PATIENCE * running.closures.max(1) && running.is_running {
@@ -256,6 +257,7 @@ impl Host {
         let mut world = locked(&self.shared.world);
         let mut events = locked(&self.events);
         let kills = self.slots.iter().filter_map(|slot| locked(&slot.life).as_ref()?.killed_at);
+        // Stop at the end of the earliest grace period, so that the service is killed on time even if the cluster is idle.
         let limit = kills.fold(limit, Instant::min).max(world.now());
         let stop = loop {
             let turn = world.begin_by(limit);
@@ -280,6 +282,7 @@ impl Host {
     /// Delivers replies, and starts or stops service incarnations to match their simulated processes. Returns whether any service
     /// was affected.
     fn deliver(&self, world: &mut World) -> bool {
+        // Services start only after the topics exist. Otherwise, their first requests would race with the creation of the topics.
         let mut awaited = locked(&self.awaited);
         if !awaited.is_empty() && world.now() < BEGIN_BY && !world.has_topics(awaited.iter()) {
             return false;
@@ -326,6 +329,7 @@ impl Host {
                 self.shared.warn(format!("`{name}` does not handle `Env::shutdown_signal`, so a shutdown killed it immediately"));
                 world.kill_service(process);
             }
+            // A second shutdown request does not extend the grace period.
             life.killed_at.get_or_insert(world.now().plus(self.grace_period));
         } else if is_false_refusal(&reply.reply, world) || !service.put(reply) {
             return false;
@@ -342,6 +346,7 @@ impl Host {
             signal: Arc::default(),
             dependencies: self.dependencies.clone(),
         };
+        // A `shutdown` fault reaches the host as the reply to this call, in order with the service's other replies.
         world.call(slot.process, ServiceCall { client: 0, number: SHUTDOWN, call: ClientCall::AwaitShutdown });
         let running = Running { shared: Arc::clone(&self.shared), service: index, incarnation };
         Life::begin(&slot.service, env, running, &slot.clock, world.clocks(slot.process).0, self.seed)
@@ -357,6 +362,7 @@ impl Host {
         };
         let mut life = locked(&slot.life);
         let Some(present) = life.as_mut().filter(|life| !is_paused && (life.has_news || mono >= life.next_tick())) else { return };
+        // The tasks run without the lock, because a blocking call steps the simulator, which may end this incarnation.
         let Some(mut tasks) = present.tasks.take() else { return };
         let (passed, incarnation) = (present.pass(mono), present.incarnation);
         present.has_news = false;
@@ -416,6 +422,7 @@ impl Host {
             drop(world);
             let is_over = running.has_occurred(awaited) || deadline.is_some_and(|deadline| mono >= deadline);
             if !is_paused && (is_over || awaited.runs_listeners()) {
+                // A callback or the resumed task may read the time, so both of the service's clocks must catch up first.
                 move_clock(locked(&slot.life).as_mut().map(|life| life.pass(mono)).unwrap_or_default());
                 SystemClock::set_current(wall);
                 if awaited.runs_listeners() {

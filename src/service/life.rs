@@ -9,7 +9,7 @@
 use std::future::{Future, poll_fn};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
 use tokio::runtime::{Builder, Runtime};
@@ -99,6 +99,8 @@ impl Life {
         let of_closures = panics.clone();
         builder.on_thread_start(move || of_closures.enter()).max_blocking_threads(closures::THREADS);
         #[cfg(tokio_unstable)]
+        // The seed decides the polling order of `select!`, which should differ between incarnations as it does after a real
+        // restart.
         builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&(seed ^ u64::from(incarnation.0) << 32).to_le_bytes()));
         #[cfg(not(tokio_unstable))]
         let _ = seed;
@@ -142,6 +144,7 @@ impl Tasks {
                 return;
             }
             loop {
+                // The main future is polled by hand, because it need not be `Send` and must outlive this call of `block_on`.
                 let mut waits = pin!(idle.wait());
                 poll_fn(|task| {
                     if let Some(main) = program.as_mut().filter(|_| running.is_alive())
@@ -152,6 +155,7 @@ impl Tasks {
                     waits.as_mut().poll(task)
                 })
                 .await;
+                // A callback or a closure may have woken a task, so the runtime is idle only when neither has run.
                 if !running.is_alive() || !(run_listeners() || closures.run(&before_closures)) {
                     break;
                 }
@@ -166,6 +170,7 @@ impl Tasks {
     pub(super) fn end(mut self) {
         self.closures.terminate();
         {
+            // A destructor may use tokio's API, which panics outside a runtime.
             let _entered = self.runtime.enter();
             drop(self.program);
         }

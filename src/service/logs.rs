@@ -59,6 +59,7 @@ impl Subscriber for Lines {
     }
 
     fn new_span(&self, _: &Attributes<'_>) -> Id {
+        // Spans are not recorded, so all spans can share one ID. An ID must not be zero.
         Id::from_u64(1)
     }
 

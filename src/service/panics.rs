@@ -5,7 +5,7 @@
 
 use std::cell::RefCell;
 use std::panic::{PanicHookInfo, catch_unwind, panic_any, set_hook, take_hook};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use super::program::text_of;
 use super::shared::locked;
@@ -63,6 +63,7 @@ pub(super) fn install_hook() {
     let previous = take_hook();
     set_hook(Box::new(move |panic| {
         note(panic);
+        // The previous hook prints the message, which a user should see for every panic except the probe.
         if !panic.payload().is::<Probe>() {
             previous(panic);
         }

@@ -73,6 +73,7 @@ impl SharedService {
 
     /// Stores a reply and wakes the task that waits for it. Returns `false` if the service has discarded the reply.
     pub(super) fn put(&self, reply: ServiceReply) -> bool {
+        // The lock is released before the task is woken, because a waker can run arbitrary code.
         let waker = locked(&self.calls).put(reply);
         waker.map(|waker| waker.into_iter().for_each(std::task::Waker::wake)).is_some()
     }
@@ -181,6 +182,7 @@ pub(super) fn terminate_task() {
 
 /// Logs a line for the service that is running on this thread, if any.
 pub(super) fn log(line: String) {
+    // If a line is logged while this thread holds the simulator, waiting for the lock would deadlock, so the line is dropped.
     if let Some(Here { running, .. }) = Here::get().filter(|here| here.running.is_alive())
         && let Ok(mut world) = running.shared.world.try_lock()
     {

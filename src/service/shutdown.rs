@@ -35,6 +35,7 @@ impl Signal {
     }
 
     pub(super) fn wait(self: &Arc<Self>) -> impl Future<Output = ()> + Send + Unpin + use<> {
+        // Creating the future installs the handler, because a `select!` may not poll the future before the signal arrives.
         locked(&self.0).is_handled = true;
         let signal = Arc::clone(self);
         poll_fn(move |task| {

@@ -205,6 +205,7 @@ impl ServiceTrial {
             return None;
         }
         let (events, others) = (first.events(), second.events());
+        // If no pair of events differs, one trace is a prefix of the other, so the first run's last event is reported.
         let differs = events.iter().zip(others).find(|(one, other)| one != other).map_or(events.last(), |(one, _)| Some(one));
         let place = differs.zip(first.trace.as_ref()).map(|(event, trace)| {
             let (names, text) = (trace.names(), event.text(&trace.names(), &trace.events).words);
@@ -226,6 +227,7 @@ impl ServiceTrial {
         // Choosing the settings of `[[vary]]` parses the scenario's text again, which would discard the changes below.
         let mut scenario = Scenario { vary: Vec::new(), ..scenario.drawn(seed).into_owned() };
         let end = Instant::ZERO.plus(scenario.duration);
+        // The load ends at the original duration, because a service could not catch up with records that arrive while it settles.
         for producer in &mut scenario.producers {
             producer.load.iter_mut().for_each(|load| load.until = load.until.min(end));
         }
@@ -320,6 +322,7 @@ impl ServiceTrial {
         }
         verdict.failures.splice(0..0, self.undeclared(original).into_iter().chain(ended));
         if let Some(name) = stuck {
+            // The run was abandoned partway, so every other failure could be an effect of the missing events.
             let summary = format!(
                 "`{name}` ran for 10 s without yielding, which blocks the whole simulation; look for a busy loop, or for a thread that \
                  sleeps or waits for a lock or a channel"
