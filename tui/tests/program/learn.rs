@@ -3,8 +3,6 @@
 
 use std::fs;
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
 
 use tribunal::scenario::{ScenarioError, embedded};
 use tribunal::trial::explore::{Plan, explore};
@@ -315,7 +313,7 @@ fn a_progress_that_cannot_be_read_is_not_replaced() {
     let (status, text) = student.learn(&["check", "6"]);
     assert!(status == 0 && text.contains("progress will not be saved"), "{text}");
     assert_eq!(fs::read(student.path("tribunal-learn.txt")).expect("it is there"), noise);
-    assert!(Path::new(&student.0).exists());
+    assert!(student.0.path().exists());
 }
 
 #[test]
@@ -380,7 +378,7 @@ fn receipts_are_found_as_students_send_them() {
     let student = Directory::empty();
     assert_eq!(student.learn(&["receipt", "anna"]).0, 0);
     let text = student.read("anna.receipt.toml");
-    let folder = student.0.join("class/Berta_4711_file");
+    let folder = student.path("class/Berta_4711_file");
     fs::create_dir_all(&folder).expect("it can be made");
     for name in
         ["ben.receipt (1).toml", "carla.receipt.toml.txt", "DORA.RECEIPT.TOML", "Berta_4711_file/berta.receipt.toml", "fritz.toml"]
@@ -389,7 +387,7 @@ fn receipts_are_found_as_students_send_them() {
     }
     let units = text.encode_utf16().flat_map(u16::to_le_bytes);
     let wide: Vec<u8> = [0xFF, 0xFE].into_iter().chain(units).collect();
-    fs::write(student.0.join("class/georg.receipt.toml"), wide).expect("it can be written");
+    fs::write(student.path("class/georg.receipt.toml"), wide).expect("it can be written");
     student.write("class/notes.txt", "Berta was ill.");
     let (status, table) = student.learn(&["grade", "class"]);
     assert_eq!(status, 0, "{table}");
@@ -522,6 +520,12 @@ fn a_shop_grows_and_keeps_what_its_owner_wrote() {
     student.write("shop.toml", grown.replace("rate = 20", "rate = 0.1"));
     let (status, text) = student.learn(&["check", "shop"]);
     assert!(status == 1 && text.contains("were packed more than 3 s late"), "{text}");
+    // The grader's cluster has three brokers, and the error must point to the student's line instead of the grader's.
+    let wide = grown.replace("brokers = 3", "brokers = 5").replacen("replication-factor = 1", "replication-factor = 5", 1);
+    student.write("shop.toml", &wide);
+    let line = wide.lines().take_while(|line| *line != "replication-factor = 5").count() + 1;
+    let (status, text) = student.learn(&["check", "shop"]);
+    assert!(status == 2 && text.contains(&format!("shop.toml:{line}:")) && text.contains("only 3 brokers"), "{text}");
     student.write("shop.toml", "name = \"shop\"\n[cluster]\nbrokers = three\n");
     let (status, text) = student.learn(&["check", "shop"]);
     assert!(status == 2 && text.contains("shop.toml"), "{text}");

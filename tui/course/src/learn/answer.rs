@@ -80,7 +80,7 @@ impl StudentText<'_> {
     }
 
     /// Makes a scenario parser error point to `span` in the student's file.
-    fn moved(self, span: &Range<usize>, mistake: ScenarioError) -> ScenarioError {
+    pub(super) fn moved(self, span: &Range<usize>, mistake: ScenarioError) -> ScenarioError {
         self.mistake(span, mistake.message, mistake.help.unwrap_or_default())
     }
 }

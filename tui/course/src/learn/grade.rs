@@ -8,7 +8,7 @@ use tribunal::check::{self, Account, Claim, Status};
 use tribunal::choice::Luck;
 use tribunal::guide::Guide;
 use tribunal::ids::{ProcessId, Step};
-use tribunal::scenario::{Expectation, Functions, RuleBlock, Scenario, ScenarioError, embedded};
+use tribunal::scenario::{Document, Expectation, Functions, RuleBlock, Scenario, ScenarioError, embedded};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::{Trace, TraceError};
 use tribunal::trial::explore::{Plan, explore};
@@ -377,9 +377,8 @@ pub(super) fn scenario(goal: &Goal, run: &RunSpec) -> Result<Scenario, ScenarioE
         });
     let mut text = format!("{text}\n{}\n", goal.adds);
     for (index, value) in goal.values.iter().enumerate() {
-        let by = value.by.as_ref().map_or_else(String::new, |by| format!("by = {by:?}\n"));
-        let from = goal.from.as_deref().unwrap_or("0s");
-        text += &format!("[[guide]]\nat = {from:?}\ntext = \"{}\"\nask = {:?}\n{by}", marker(index), value.ask);
+        let stop = Document::of("at", goal.from.as_deref().unwrap_or("0s")).with("text", marker(index)).with("ask", &value.ask);
+        text += &format!("[[guide]]\n{}", stop.with_some("by", value.by.as_ref()).text());
     }
     let mut scenario = Scenario::read(&text, &format!("{name}.toml"))?.with_settings(&run.settings)?;
     for fault in &run.faults {

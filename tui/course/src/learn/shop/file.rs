@@ -80,7 +80,14 @@ fn compose(day: &str, file: &str, text: &str, is_whole: bool) -> Result<String, 
         }
         scenario.insert(list.to_owned(), Value::Array(chosen));
     }
-    Ok(scenario.to_string())
+    let composed = scenario.to_string();
+    // The student never sees the composed text, so an error points to the same line in the student's file, if there is one.
+    Scenario::read(&composed, file).map_err(|error| {
+        let line = composed.lines().zip(1..).find_map(|(line, number)| (number == error.line).then_some(line));
+        let span = line.and_then(|line| text.find(line).map(|start| start..start + line.len()));
+        source.moved(&span.unwrap_or(0..0), error)
+    })?;
+    Ok(composed)
 }
 
 /// Returns the exercise's client definition with the student's choices applied.
