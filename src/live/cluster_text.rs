@@ -117,7 +117,7 @@ impl ClusterText {
         if let Some(cluster) = root.get_mut("cluster").and_then(Value::as_table_mut)
             && let Value::Table(config) = cluster.entry("config").or_insert_with(|| Table::new().into())
         {
-            let replicas = i64::from(scenario.map_or(3, |scenario| scenario.cluster.brokers.min(3)));
+            let replicas = i64::from(scenario.map_or(3, |scenario| scenario.cluster.initial_brokers().min(3)));
             // Kafka's default makes a new group wait three seconds for more members.
             add_missing(config, toml! { "group.initial.rebalance.delay.ms" = 0 });
             // An automatically created topic with a single replica would be unavailable as soon as its broker crashed.

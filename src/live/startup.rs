@@ -18,7 +18,7 @@ impl Live {
             if let Fact::Controller(ControllerFact::BrokerUnfenced { broker, .. }) = &event.fact {
                 up = up.with(*broker);
             }
-            up.len() == usize::from(scenario.cluster.brokers)
+            up.len() == usize::from(scenario.cluster.initial_brokers())
         });
         // An external client that connected before the topics exist would create them with the broker's defaults.
         let limit = Duration(DEADLINE.0.saturating_sub(self.now().0));

@@ -245,7 +245,7 @@ impl ServiceTrial {
             let setup = ServiceSetup {
                 process: ProcessId::Client(number),
                 name: name.to_owned(),
-                bootstrap: (1..=scenario.cluster.brokers).map(BrokerId).collect(),
+                bootstrap: (1..=scenario.cluster.initial_brokers()).map(BrokerId).collect(),
                 variants: scenario.variants,
             };
             scenario.services.push(ServiceSpec { setup, start: Instant::ZERO });

@@ -74,6 +74,15 @@ impl Script {
         has_new
     }
 
+    /// Switches to the schedule of `other`, which must agree with this schedule about everything that has already happened. Returns
+    /// whether the time of the next action has changed.
+    pub(super) fn adopt(&mut self, other: Self) -> bool {
+        let before = self.next_time();
+        self.plan = other.plan;
+        self.next_load = self.next_load.filter(|at| self.plan.load.is_some_and(|load| *at < load.until));
+        self.next_time() != before
+    }
+
     pub(super) fn is_before_start(&self) -> bool {
         !self.is_started
     }

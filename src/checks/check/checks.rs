@@ -33,6 +33,14 @@ impl Checks {
         Self { checks: CheckList::new(&promises), state: SharedState::new(promises), account: None }
     }
 
+    /// Switches to the guarantees and names of a scenario that extends the one with which the run started.
+    pub fn adopt(&mut self, mut promises: Promises, names: Names) {
+        // An admin command may have enabled unclean elections, which the scenario's topics do not show.
+        promises.unclean_leader_election |= self.state.promises.unclean_leader_election;
+        self.checks.adopt(&promises);
+        (self.state.promises, self.state.names) = (promises, names);
+    }
+
     /// Starts collecting the client summary.
     pub fn keep_account(&mut self) {
         self.account = Some(Box::new(AccountFold::new(&self.state.promises.begins)));
@@ -132,6 +140,13 @@ impl Checks {
         state.apply(&mut Listeners { event, checks });
         checks.observe(CheckContext { event, names: &state.names }, state);
         checks.count(&mut state.counts);
+    }
+
+    /// Returns the results that [`Checks::finish`] would return now. The checks can continue afterward.
+    #[must_use]
+    pub fn results(&self) -> Vec<CheckResult> {
+        let SharedState { promises, ledger, live, names, .. } = &self.state;
+        self.checks.clone().finish(&RunEnd { promises, ledger, live, names })
     }
 
     /// Returns the results of all checks, in the order of [`super::CLAIMS`].

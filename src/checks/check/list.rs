@@ -69,6 +69,9 @@ pub(super) trait Check: Default {
         Self::default()
     }
 
+    /// Called when the guarantees change because the scenario of a running simulation was extended.
+    fn adopt(&mut self, _promises: &Promises) {}
+
     /// Called immediately after each change to the shared state.
     ///
     /// Most changes are relevant to only a few checks. Mark implementations `#[inline(always)]` so that an irrelevant change costs
@@ -150,6 +153,10 @@ macro_rules! checks {
                 $(if <$check>::precedes(&ctx.event.fact) {
                     self.$name.before(ctx, shared);
                 })*
+            }
+
+            pub(super) fn adopt(&mut self, promises: &Promises) {
+                $(self.$name.adopt(promises);)*
             }
 
             /// Notifies every check of a change.

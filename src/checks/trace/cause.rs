@@ -4,7 +4,7 @@
 
 use super::trace::event_at;
 use super::{groups, refusals, trouble};
-use tribunal_model::event::{ControllerFact, Event, Fact, FaultFact, NetworkFact, ReplicaFact, WorldFact};
+use tribunal_model::event::{ControllerFact, Event, Fact, FaultFact, NetworkFact, ReplicaFact, WorldFact, split_at_step};
 use tribunal_model::ids::{ProcessId, Step};
 
 /// Returns the direct cause of an event. For an event about a message in transit, the cause is the event that sent the message. For
@@ -31,7 +31,7 @@ fn reason_of(events: &[Event], event: &Event) -> Option<Step> {
     if let Fact::Network(NetworkFact::MessageDelivered { sent, .. }) = &event.fact {
         return what_held(events, *sent, event.step);
     }
-    let earlier = || events.get(..usize::try_from(event.step.0).unwrap_or(0)).unwrap_or(&[]).iter().rev();
+    let earlier = || split_at_step(events, event.step).0.iter().rev();
     let found = match &event.fact {
         Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, .. }) => earlier().find(|other| {
             matches!(&other.fact, Fact::Controller(ControllerFact::LeaderElected { partition: of, epoch: at, .. })
@@ -67,11 +67,11 @@ fn reason_of(events: &[Event], event: &Event) -> Option<Step> {
 
 /// Returns the event that delayed a message, if the message was lost in transit or queued behind a lost message.
 fn what_held(events: &[Event], sent: Step, arrived: Step) -> Option<Step> {
-    let [from, to] = [sent, arrived].map(|step| usize::try_from(step.0).unwrap_or(usize::MAX));
+    let (_, in_transit) = split_at_step(split_at_step(events, arrived).0, sent);
     let is_held =
         |event: &&Event| matches!(&event.fact, Fact::Network(NetworkFact::MessageHeld { sent: held, .. }) if *held == sent);
     // Use the last event that delayed the message, because the message may have been lost more than once.
-    events.get(from..to)?.iter().rev().find(is_held).map(|event| event.step)
+    in_transit.iter().rev().find(is_held).map(|event| event.step)
 }
 
 /// Returns the chain of causes for a step, starting with the step itself and ending with the root cause. The chain is empty if the

@@ -8,7 +8,7 @@ use tribunal_model::ids::Step;
 
 /// Returns the step that caused a denial. Returns `None` for other events, and if the permission or password never existed.
 pub(super) fn behind(events: &[Event], event: &Event) -> Option<Step> {
-    let mut earlier = events.get(..usize::try_from(event.step.0).ok()?)?.iter().rev();
+    let mut earlier = tribunal_model::event::split_at_step(events, event.step).0.iter().rev();
     let is_clock = |other: &&Event| {
         other.process == event.process
             && matches!(other.fact, Fact::World(WorldFact::ClockSet { .. } | WorldFact::ClockJumped { .. }))

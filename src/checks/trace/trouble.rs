@@ -17,7 +17,7 @@ const CALL_MAX: Duration = Duration(30_000_000);
 /// Returns the step of the problem that caused a failed call or a lost connection. Returns `None` for other events, or if no
 /// problem is found.
 pub(super) fn behind(events: &[Event], event: &Event) -> Option<Step> {
-    let before = events.get(..usize::try_from(event.step.0).ok()?)?;
+    let (before, _) = tribunal_model::event::split_at_step(events, event.step);
     match &event.fact {
         // The client may notice a crash only after the server has restarted.
         Fact::Network(NetworkFact::ConnectionClosed { server, why: CloseReason::Reset | CloseReason::SetupTimedOut, .. }) => {
@@ -26,7 +26,7 @@ pub(super) fn behind(events: &[Event], event: &Event) -> Option<Step> {
         Fact::Client(fact) => {
             let partition = failed(fact)?;
             // If a response or a closed connection made the call fail, that event is already a sufficient explanation.
-            let cause = event.trail.cause.some().and_then(|step| before.get(usize::try_from(step.0).ok()?));
+            let cause = event.trail.cause.some().and_then(|step| super::trace::event_at(before, step));
             if let Some(Fact::Network(NetworkFact::ConnectionClosed { .. } | NetworkFact::MessageDelivered { .. })) =
                 cause.map(|cause| &cause.fact)
             {

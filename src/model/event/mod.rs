@@ -118,10 +118,17 @@ impl Event {
     }
 }
 
-/// Returns the event at `step`. `events` must start at step 0.
+/// Returns the event at `step`. `events` must be consecutive, but they need not start at the beginning of the run.
 #[must_use]
 pub fn event_at(events: &[Event], step: Step) -> Option<&Event> {
-    events.get(usize::try_from(step.0).ok()?)
+    events.get(usize::try_from(step.0.checked_sub(events.first()?.step.0)?).ok()?)
+}
+
+/// Splits consecutive events into those before `step` and the rest.
+#[must_use]
+pub fn split_at_step(events: &[Event], step: Step) -> (&[Event], &[Event]) {
+    let count = events.first().map_or(0, |first| step.0.saturating_sub(first.step.0));
+    events.split_at(usize::try_from(count).unwrap_or(usize::MAX).min(events.len()))
 }
 
 /// One entry in the event glossary.

@@ -46,6 +46,16 @@ impl Names {
         }
     }
 
+    /// Names a process that was added after the start of the run, or renames a process.
+    pub fn set_process(&mut self, process: ProcessId, name: String) {
+        self.processes.insert(process, name);
+    }
+
+    /// Names a fault that was added after the start of the run.
+    pub fn set_fault(&mut self, fault: FaultIndex, text: String) {
+        self.faults.insert(fault, text);
+    }
+
     /// Returns a process's name, such as `b1`, `k1` or the name configured for a client.
     #[must_use]
     pub fn process(&self, process: ProcessId) -> Cow<'_, str> {

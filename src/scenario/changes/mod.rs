@@ -4,3 +4,4 @@ pub(super) mod add;
 mod edits;
 pub(super) mod overlay;
 pub(super) mod settings;
+mod values;

@@ -118,6 +118,11 @@ pub(in crate::scenario) const CLUSTER: TableSpec = TableSpec {
     keys: &[
         must("brokers", Shape::Whole(1, BrokerSet::MAX as i64), "The number of brokers, which are named b1, b2 and so on."),
         may(
+            "spare-brokers",
+            Shape::Whole(0, BrokerSet::MAX as i64 - 1),
+            "The number of additional brokers that stay off until a `restart` fault starts them. Default: 0.",
+        ),
+        may(
             "controllers",
             Shape::Whole(1, VOTERS_MAX),
             "The number of voters in the metadata quorum, which are named k1, k2 and so on. Default: 1.",

@@ -151,7 +151,7 @@ pub enum ScenarioKind {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cluster {
-    /// The number of brokers, which are named b1, b2 and so on.
+    /// The number of brokers, which are named b1, b2 and so on. Spare brokers are included and come last.
     pub brokers: u16,
     /// The initial number of voters in the metadata quorum. The voters are k1, k2 and so on, or the first brokers if `is_combined`
     /// is set.

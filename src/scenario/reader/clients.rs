@@ -87,7 +87,7 @@ impl Clients<'_, '_> {
         let load = load(table.get("load").as_ref(), &of_load, scope)?;
         let start = TableOverlay::new(&PRODUCER, Some(table), "", &own)?.or("start", Instant::ZERO, |item| scope.moment(item))?;
         table.close();
-        let bootstrap = scope.broker_ids();
+        let bootstrap = scope.bootstrap.clone();
         let setup = ProducerSetup { process, name, bootstrap, config, topic, partition, transactions, variants: self.variants };
         Ok(ProducerSpec { setup, start, sends, calls, load })
     }

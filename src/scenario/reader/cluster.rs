@@ -13,7 +13,16 @@ use crate::time::Instant;
 
 const TESTED: &str = "a test verifies that every release default is valid";
 
+/// The start time of a spare broker, which only a fault can start.
+const NEVER: Instant = Instant(u64::MAX);
+
 impl Cluster {
+    /// Returns the number of brokers that are not spare brokers. Clients use these brokers as their bootstrap servers.
+    #[must_use]
+    pub fn initial_brokers(&self) -> u16 {
+        self.brokers.saturating_sub(self.servers.iter().map(|server| u16::from(server.start == NEVER)).sum())
+    }
+
     /// Returns the voters of the metadata quorum at the start of the run.
     #[must_use]
     pub fn voters(&self) -> Vec<ProcessId> {
@@ -95,6 +104,9 @@ pub(in crate::scenario) fn cluster(
         |synonym, value| topic_defaults.set(synonym.topic, value),
     )?;
     config.check().map_err(|error| configured.refuse(Some(&table), &error))?;
+    let spares: u16 = table.or("spare-brokers", 0, |item| item.number(0, i64::from(BrokerSet::MAX - brokers)))?;
+    let brokers = brokers + spares;
+    let spare = |number| ServerSpec { process: ProcessId::Broker(BrokerId(number)), start: NEVER, config: config.clone() };
     let cluster = Cluster {
         brokers,
         voters,
@@ -103,7 +115,7 @@ pub(in crate::scenario) fn cluster(
         racks: racks(&table, "racks", brokers, "broker")?,
         controller_racks: racks(&table, "controller-racks", alone, "controller")?,
         release,
-        servers: Vec::new(),
+        servers: (brokers - spares + 1..=brokers).map(spare).collect(),
         config,
         topic_defaults,
     };
@@ -150,7 +162,13 @@ pub(in crate::scenario) fn servers(
         if !table.has("start") && !table.has("config") {
             return Err(table.bad("a [[servers]] entry requires `start`, `config` or both"));
         }
-        let start = table.or("start", Instant::ZERO, |item| scope.moment(item))?;
+        let spare = cluster.spec_of(process);
+        if let Some(item) = table.get("start").filter(|_| spare.is_some()) {
+            return Err(item
+                .bad(format!("{process} is a spare broker, so it has no start time"))
+                .help("start it with a `restart` fault"));
+        }
+        let start = table.or("start", spare.map_or(Instant::ZERO, |spare| spare.start), |item| scope.moment(item))?;
         // The cluster's configuration already includes `--set`. A server's own keys override both `--set` and [cluster].
         let mut config = cluster.config.clone();
         let own = table.get("config");
@@ -164,6 +182,8 @@ pub(in crate::scenario) fn servers(
         table.close();
         servers.push(ServerSpec { process, start, config });
     }
+    let unlisted = cluster.servers.iter().filter(|spare| servers.iter().all(|server| server.process != spare.process));
+    servers.extend(unlisted.cloned().collect::<Vec<_>>());
     Ok(servers)
 }
 

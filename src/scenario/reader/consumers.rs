@@ -84,7 +84,7 @@ impl Clients<'_, '_> {
         let setup = ConsumerSetup {
             process,
             name,
-            bootstrap: scope.broker_ids(),
+            bootstrap: scope.bootstrap.clone(),
             config,
             assign: reads.assign,
             from,

@@ -245,10 +245,11 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>) -> Read<Scenario> {
     let (users, tokens) = users(root, settings, &mut cluster.config)?;
     let topics = topics(root, &cluster, settings, &mut no_effect)?;
     let clients = ClientNames::read(root, settings)?;
-    let admin_setup = admin_setup(&clients, profile, cluster.brokers);
+    let admin_setup = admin_setup(&clients, profile, cluster.initial_brokers());
     let admin_commands = admin(root, &cluster, admin_setup.request_timeout, end)?;
     let mut scope = NamesInScope {
         brokers: cluster.brokers,
+        bootstrap: admin_setup.bootstrap.clone(),
         controllers: cluster.controllers(),
         racks: Vec::new(),
         geography: Geography::default(),

@@ -17,6 +17,8 @@ use crate::time::{Duration, Instant};
 #[derive(Clone, Debug)]
 pub(in crate::scenario) struct NamesInScope {
     pub brokers: u16,
+    /// The clients' bootstrap servers.
+    pub bootstrap: Vec<BrokerId>,
     /// The servers with the controller role, including standbys.
     pub controllers: Vec<ProcessId>,
     /// The names of the racks, sorted and without duplicates.
@@ -55,6 +57,7 @@ impl NamesInScope {
         let has_applications = !scenario.services.is_empty() || (scenario.producers.is_empty() && scenario.consumers.is_empty());
         Self {
             brokers: scenario.cluster.brokers,
+            bootstrap: (1..=scenario.cluster.initial_brokers()).map(BrokerId).collect(),
             controllers: scenario.cluster.controllers(),
             racks: scenario.cluster.all_racks(),
             geography: scenario.geography.clone(),

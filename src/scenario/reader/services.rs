@@ -18,7 +18,7 @@ pub(in crate::scenario) fn services(root: &ReadTable<'_>, scope: &NamesInScope, 
         // The `security` module parses the `user` key. The key is read here only so that `ReadTable::close` sees it as used.
         table.get("user");
         table.close();
-        let setup = ServiceSetup { process, name, bootstrap: scope.broker_ids(), variants };
+        let setup = ServiceSetup { process, name, bootstrap: scope.bootstrap.clone(), variants };
         all.push(ServiceSpec { setup, start });
     }
     Ok(all)

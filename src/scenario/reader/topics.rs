@@ -101,7 +101,7 @@ fn topic_config(
 fn replication_factor(item: &KeyItem<'_>, cluster: &Cluster) -> Read<u16> {
     let factor = item.number(1, i64::from(BrokerSet::MAX))?;
     // The cluster would reject the topic with INVALID_REPLICATION_FACTOR, and its clients would wait for it forever.
-    if factor <= cluster.brokers { Ok(factor) } else { Err(too_many_replicas(item, u64::from(factor), cluster)) }
+    if factor <= cluster.initial_brokers() { Ok(factor) } else { Err(too_many_replicas(item, u64::from(factor), cluster)) }
 }
 
 fn too_many_replicas(item: &KeyItem<'_>, factor: u64, cluster: &Cluster) -> ScenarioError {
@@ -110,7 +110,7 @@ fn too_many_replicas(item: &KeyItem<'_>, factor: u64, cluster: &Cluster) -> Scen
 }
 
 fn brokers(cluster: &Cluster) -> String {
-    match cluster.brokers {
+    match cluster.initial_brokers() {
         1 => "is only 1 broker".to_owned(),
         count => format!("are only {count} brokers"),
     }
@@ -122,7 +122,7 @@ fn assignment(item: &KeyItem<'_>, cluster: &Cluster) -> Read<Vec<Vec<BrokerId>>>
         let mut replicas: Vec<BrokerId> = Vec::new();
         for member in list.items()? {
             let broker = BrokerId(member.number(1, i64::from(BrokerSet::MAX))?);
-            if broker.0 > cluster.brokers {
+            if broker.0 > cluster.initial_brokers() {
                 return Err(member.bad(format!("broker {} does not exist: there {}", broker.0, brokers(cluster))));
             }
             if replicas.contains(&broker) {
@@ -217,7 +217,7 @@ pub(in crate::scenario) fn created<'t>(
             "partitions" => topic.partitions = u32::from(number(PARTITIONS_MAX)?),
             "replication-factor" => {
                 topic.replication_factor = number(i64::from(BrokerSet::MAX))?;
-                if topic.replication_factor > cluster.brokers {
+                if topic.replication_factor > cluster.initial_brokers() {
                     return Err(too_many_replicas(item, u64::from(topic.replication_factor), cluster));
                 }
             }

@@ -1,4 +1,4 @@
-//! Adds clients, commands and faults to a running simulation during a live session.
+//! Adds clients, commands and faults to a running simulation during a live session or in the playground.
 //!
 //! Invariant: added clients, commands and faults take effect only after the current time, and the run continues as if the scenario
 //! had always included them. A client emits no events before it starts, so adding the client during the run does not change the
@@ -8,10 +8,11 @@ use std::sync::Arc;
 
 use super::World;
 use crate::event::FaultIndex;
-use crate::scenario::{Scenario, run_text};
+use crate::scenario::{FaultSpec, Scenario, When, run_text};
 use crate::sim::faults::FaultTask;
 use crate::sim::inputs::WorldInput;
 use crate::sim::process::ProcessIndex;
+use crate::sim::script::Script;
 use crate::sim::setup::Setup;
 use crate::time::Instant;
 
@@ -22,6 +23,36 @@ impl World {
         assert!(from > self.env.now, "anything added to a running simulation must be scheduled in the future");
         // An injected fault is copied verbatim into the text, so omit the comments, which could contain a password.
         self.inputs.note(|| WorldInput::Grow { text: run_text(&scenario.text), from });
+        // The commands scheduled before `from` have already run and must not be repeated.
+        self.add_processes(scenario, |mine, script| mine.extend_from(&script, from));
+        for fault in &scenario.faults {
+            self.faults.add(fault.clone(), &mut self.env);
+        }
+    }
+
+    /// Continues the run with an extended version of its scenario, as if the run had used that version from the start.
+    ///
+    /// The two versions must differ only after the current time. `scenario` may add clients with higher IDs, add commands, append
+    /// faults, end a workload and give a duration to a fault that had none.
+    pub fn adopt(&mut self, scenario: &Scenario, seed: u64) {
+        let scenario = &*scenario.drawn(seed);
+        self.add_processes(scenario, Script::adopt);
+        let known = self.faults.scripted();
+        for (number, fault) in scenario.faults.iter().enumerate() {
+            match (known.get(number), &fault.when, fault.lasts) {
+                (None, ..) => _ = self.faults.add(fault.clone(), &mut self.env),
+                (Some(FaultSpec { lasts: None, .. }), When::At(at), Some(lasts)) => {
+                    self.faults[fault_index(number)].spec = Arc::new(fault.clone());
+                    self.env.schedule_fault(at.plus(lasts), FaultTask::Heal(fault_index(number)));
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Adds a scenario's new processes. `update` changes the script of an existing process, and returns whether its timer must be
+    /// set again.
+    fn add_processes(&mut self, scenario: &Scenario, update: impl Fn(&mut Script, Script) -> bool) {
         let setup = Arc::new(Setup::new(scenario));
         let known = self.slots.0.len();
         self.slots.0.extend(setup.slots().0.into_iter().skip(known));
@@ -29,8 +60,7 @@ impl World {
         self.env.queue.grow(setup.ids());
         for (index, script) in setup.scripts().into_iter().enumerate() {
             let has_new_steps = match self.scripts.get_mut(index) {
-                // The commands scheduled before `from` have already run and must not be repeated.
-                Some(mine) => mine.extend_from(&script, from),
+                Some(mine) => update(mine, script),
                 None => {
                     self.scripts.push(script);
                     true
@@ -41,14 +71,11 @@ impl World {
             }
         }
         self.env.setup = setup;
-        for fault in &scenario.faults {
-            self.faults.add(fault.clone(), &mut self.env);
-        }
     }
 
     /// Ends a fault at time `at`, as if the scenario had specified that end time from the start.
     pub(crate) fn end_fault(&mut self, number: usize, at: Instant) {
-        let fault = FaultIndex(u16::try_from(number).expect("the scenario parser limits the number of faults"));
+        let fault = fault_index(number);
         self.inputs.note(|| WorldInput::EndFault { fault, at });
         self.env.schedule_fault(at, FaultTask::Heal(fault));
     }
@@ -58,4 +85,8 @@ impl World {
     pub(crate) fn start_as_in_format_1(&mut self, scenario: &Scenario) {
         self.startup.use_format_1(scenario);
     }
+}
+
+fn fault_index(number: usize) -> FaultIndex {
+    FaultIndex(u16::try_from(number).expect("the scenario parser limits the number of faults"))
 }

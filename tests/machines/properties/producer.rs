@@ -221,7 +221,7 @@ impl World {
         for effect in out.effects {
             match Waiting::of(effect) {
                 Ok(waiting) if self.acks != Acks::None || matches!(waiting.request, Request::Metadata(_)) => {
-                    self.waiting.push(waiting)
+                    self.waiting.push(waiting);
                 }
                 Ok(_) => {}
                 Err(closed) => self.close(closed),

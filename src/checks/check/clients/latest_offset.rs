@@ -85,6 +85,10 @@ impl Check for LatestOffset {
         Self { read_committed: promises.read_committed.clone(), ..Self::default() }
     }
 
+    fn adopt(&mut self, promises: &Promises) {
+        self.read_committed.clone_from(&promises.read_committed);
+    }
+
     fn observes(fact: &Fact) -> bool {
         match fact {
             Fact::Network(NetworkFact::MessageSent { message, .. }) => message.api == ApiKey::ListOffsets,

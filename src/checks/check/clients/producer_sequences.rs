@@ -111,6 +111,10 @@ impl Check for ProducerSequences {
         Self { may_lose, ..Self::default() }
     }
 
+    fn adopt(&mut self, promises: &Promises) {
+        self.may_lose |= Self::new(promises).may_lose;
+    }
+
     fn observes(fact: &Fact) -> bool {
         let is_given_up = matches!(fact, Fact::Client(ClientFact::SendUnknown { .. } | ClientFact::SendFailed { .. }));
         is_given_up

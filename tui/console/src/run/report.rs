@@ -279,7 +279,9 @@ impl RunReport<'_> {
 /// Describes the cluster and the seed, followed by the settings that were chosen randomly for this seed.
 fn setup(scenario: &Scenario, seed: u64, explains_defaults: bool) -> String {
     let cluster = &scenario.cluster;
-    let mut parts = vec![counted(cluster.brokers, "broker")];
+    let mut parts = vec![counted(cluster.initial_brokers(), "broker")];
+    let spares = cluster.brokers - cluster.initial_brokers();
+    parts.extend((spares > 0).then(|| counted(spares, "spare broker")));
     if cluster.is_combined {
         parts.push(format!("{} in combined mode", counted(cluster.voters, "controller")));
     } else if cluster.voters > 1 {

@@ -1,0 +1,76 @@
+//! Converts a scenario to and from plain TOML values, for programs that remove or change its keys.
+
+use toml::{Table, Value};
+
+use crate::scenario::error::ScenarioError;
+use crate::scenario::parts::model::Scenario;
+use crate::scenario::value::{Document, Literal};
+
+/// The keys that a printed table starts with. The other keys follow in alphabetical order.
+const LEADING: [&str; 14] = [
+    "name",
+    "id",
+    "number",
+    "story",
+    "at",
+    "after",
+    "start",
+    "from",
+    "key",
+    "cluster",
+    "topics",
+    "producers",
+    "consumers",
+    "admin",
+];
+
+impl Scenario {
+    /// Returns the scenario's keys, including its `--set` overrides but excluding its seed.
+    pub fn to_values(&self) -> Result<Table, ScenarioError> {
+        let unreadable = || ScenarioError::without_text(&self.file, "the scenario's text is not valid TOML".to_owned());
+        let mut values = self.with_settings_in_text()?.table().ok_or_else(unreadable)?;
+        values.remove("seed");
+        Ok(values)
+    }
+
+    /// Reads a scenario from keys such as those of [`Scenario::to_values`]. `name` identifies the scenario in error messages.
+    pub fn from_values(values: &Table, seed: u64, name: &str) -> Result<Self, ScenarioError> {
+        let is_section = |value: &Value| value.as_array().and_then(|items| items.first()).unwrap_or(value).is_table();
+        let (sections, general): (Vec<_>, Vec<_>) = ordered(values).into_iter().partition(|(_, value)| is_section(value));
+        let mut document = document(general)?.with("seed", Literal::number(format_args!("{seed:#x}")));
+        for (key, section) in sections {
+            match section {
+                Value::Table(table) => document = document.with_table(key, self::document(ordered(table))?),
+                other => {
+                    for table in other.as_array().into_iter().flatten().filter_map(Value::as_table) {
+                        document.push(key, self::document(ordered(table))?);
+                    }
+                }
+            }
+        }
+        document.read_generated(name)
+    }
+}
+
+fn ordered(table: &Table) -> Vec<(&String, &Value)> {
+    let mut entries: Vec<_> = table.iter().collect();
+    let is_duration = |key: &str| key.starts_with("heal") || key.ends_with("-after");
+    entries.sort_by_key(|(key, _)| (is_duration(key), LEADING.iter().position(|known| known == key).unwrap_or(LEADING.len())));
+    entries
+}
+
+fn document(entries: Vec<(&String, &Value)>) -> Result<Document, ScenarioError> {
+    entries.into_iter().try_fold(Document::default(), |all, (key, value)| Ok(all.with(key, literal(value)?)))
+}
+
+fn literal(value: &Value) -> Result<Literal, ScenarioError> {
+    Ok(match value {
+        Value::String(text) => text.into(),
+        Value::Table(table) => document(ordered(table))?.into(),
+        Value::Array(items) => {
+            let literals = items.iter().map(literal).collect::<Result<Vec<_>, _>>()?;
+            if items.len() > 1 && items.iter().all(Value::is_table) { Literal::lines(literals) } else { literals.into() }
+        }
+        other => Literal::parse(&other.to_string(), "value")?,
+    })
+}
