@@ -103,6 +103,14 @@ pub(super) struct Cast {
 
 impl Cast {
     pub fn of(events: &[Event], names: &Names) -> Self {
+        let mut cast = Self::default();
+        cast.add_lanes(events, names);
+        cast.observe(events, names);
+        cast
+    }
+
+    /// Adds the partitions and replicas that `events` mention. If existing partitions move, returns the new index of each of them.
+    pub fn add_lanes(&mut self, events: &[Event], names: &Names) -> Option<Vec<usize>> {
         let mut lanes: BTreeMap<TopicPartition, BTreeSet<BrokerId>> = BTreeMap::new();
         for event in events {
             if let Fact::Controller(ControllerFact::PartitionChanged { partition, now }) = &event.fact
@@ -111,22 +119,36 @@ impl Cast {
                 lanes.entry(*partition).or_default().extend(&now.replicas);
             }
         }
+        self.lanes.iter_mut().for_each(|lane| lane.brokers.extend(lanes.remove(&lane.id).into_iter().flatten()));
+        if lanes.is_empty() {
+            return None;
+        }
         let lane = |(id, brokers): (TopicPartition, _)| {
             let topic = names.topic(id.topic).into_owned();
             Lane { id, is_internal: is_internal(&topic), topic, brokers, key_width: 1, ..Lane::default() }
         };
-        let mut cast = Self { lanes: lanes.into_iter().map(lane).collect(), ..Self::default() };
-        let topics: BTreeSet<&str> = cast.lanes.iter().filter(|lane| !lane.is_internal).map(|lane| lane.topic.as_str()).collect();
-        cast.has_several_topics = topics.len() > 1;
+        let known: Vec<TopicPartition> = self.lanes.iter().map(|lane| lane.id).collect();
+        self.lanes.extend(lanes.into_iter().map(lane));
+        self.lanes.sort_by_key(|lane| lane.id);
+        let topics: BTreeSet<&str> = self.lanes.iter().filter(|lane| !lane.is_internal).map(|lane| lane.topic.as_str()).collect();
+        self.has_several_topics = topics.len() > 1;
+        let moved: Vec<usize> = known.into_iter().filter_map(|id| self.lane_index(id)).collect();
+        for lanes in self.producers.iter_mut().map(|it| &mut it.lanes).chain(self.readers.iter_mut().map(|it| &mut it.lanes)) {
+            *lanes = lanes.iter().filter_map(|lane| moved.get(*lane).copied()).collect();
+        }
+        Some(moved)
+    }
+
+    /// Adds the clients and records of `events`, whose partitions must have been added.
+    pub fn observe(&mut self, events: &[Event], names: &Names) {
         for event in events {
             match &event.fact {
-                Fact::Log(fact) => cast.observe_log(fact, names),
-                Fact::Client(fact) => cast.observe_client(event.process, fact, names),
-                Fact::Group(fact) => cast.observe_group(fact),
+                Fact::Log(fact) => self.observe_log(fact, names),
+                Fact::Client(fact) => self.observe_client(event.process, fact, names),
+                Fact::Group(fact) => self.observe_group(fact),
                 _ => {}
             }
         }
-        cast
     }
 
     pub fn lane_index(&self, partition: TopicPartition) -> Option<usize> {

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use tribunal::event::Event;
-use tribunal::ids::{Offset, Step, TopicPartition};
+use tribunal::ids::{Offset, ProcessId, Step, TopicPartition};
 use tribunal::scenario::{FlowSpec, Layer, LessonSpec, Scenario};
 
 use super::Flow;
@@ -38,6 +38,8 @@ pub struct FlowOptions {
     pub around: Option<Offset>,
     /// The number of offsets by which the user has scrolled toward the start of the log.
     pub scrolled: u64,
+    /// The brokers and clients that are left out, such as spare brokers and clients that have been removed.
+    pub hidden: BTreeSet<ProcessId>,
 }
 
 /// A stop of the guide that occurs in the run.
@@ -151,6 +153,11 @@ impl Flow {
         let main = selected.or(recent).or(written).or(lanes.first().copied()).unwrap_or(0);
         let layers: BTreeSet<Layer> = match self.script.layers(step) {
             Some(layers) => layers.iter().copied().collect(),
+            // A fixed set of layers keeps the rows in place, because the steps of a live run cannot be foreseen.
+            None if self.is_live => {
+                let transactions = shown().any(|lane| lane.has_transactions).then_some(Layer::Transactions);
+                transactions.into_iter().chain([Layer::Group]).collect()
+            }
             None => {
                 let current = past.last().map_or(StepKind::Opening, |it| it.kind);
                 let needed = [

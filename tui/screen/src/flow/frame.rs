@@ -238,6 +238,12 @@ pub enum Target {
         at: GridPoint,
         width: i32,
     },
+    /// A server or a client of a live run, in any state.
+    Process {
+        process: ProcessId,
+        at: GridPoint,
+        width: i32,
+    },
     /// A network link that works.
     Link {
         ends: [ProcessId; 2],

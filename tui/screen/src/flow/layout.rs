@@ -138,9 +138,12 @@ impl Layout {
     pub fn of(flow: &Flow, focus: &Focus, options: &FlowOptions, top: i32, current: Option<usize>) -> Self {
         let cast = &flow.cast;
         let touches = |lanes: &std::collections::BTreeSet<usize>| lanes.iter().any(|lane| focus.lanes.binary_search(lane).is_ok());
-        let producers = cast.producers.iter().enumerate().filter(|(_, it)| touches(&it.lanes)).map(|(index, _)| index).collect();
-        let mut readers: Vec<usize> =
-            cast.readers.iter().enumerate().filter(|(_, it)| touches(&it.lanes)).map(|(index, _)| index).collect();
+        let is_visible = |process: &tribunal::ids::ProcessId| !options.hidden.contains(process);
+        let producers = cast.producers.iter().enumerate().filter(|(_, it)| touches(&it.lanes) && is_visible(&it.process));
+        let producers = producers.map(|(index, _)| index).collect();
+        let has_members = |reader: &Subscriber| reader.members.is_empty() || reader.members.iter().any(is_visible);
+        let readers = cast.readers.iter().enumerate().filter(|(_, it)| touches(&it.lanes) && has_members(it));
+        let mut readers: Vec<usize> = readers.map(|(index, _)| index).collect();
         readers.sort_by_key(|reader| cast.readers.get(*reader).and_then(|reader| reader.members.first().copied()));
         if let Some(position) = readers.iter().position(|reader| Some(*reader) == current).filter(|_| readers.len() > TRACKS_MAX) {
             readers.swap(0, position);
@@ -227,7 +230,10 @@ impl LayoutChoices<'_> {
         };
         let has_losses = self.lanes.iter().any(|lane| self.flow.history.losses.contains_key(&lane.id));
         let detail = if is_table { Detail::None } else { self.detail };
-        let cells = |room| Cells::choose(&self.lanes, detail, (self.options.cells, has_losses), room);
+        let cells = |room| match self.flow.is_live {
+            true => Cells::of_live_run(&self.lanes),
+            false => Cells::choose(&self.lanes, detail, (self.options.cells, has_losses), room),
+        };
         let needed =
             |cells: Cells| i32::try_from(self.lanes.iter().map(|lane| cells.length(lane)).max().unwrap_or(0)).unwrap_or(i32::MAX);
         let room = total - 1 - arrows - label_width - right;
@@ -235,6 +241,7 @@ impl LayoutChoices<'_> {
         let (beside, is_bar) = (cells(room - producer_width), |cells| matches!(cells, Cells::Bar { .. }));
         let is_cramped = room - producer_width < LOG_MIN
             || match detail {
+                _ if self.flow.is_live => false,
                 Detail::Values | Detail::Timestamps => needed(beside) > room - producer_width,
                 Detail::SegmentAges => is_bar(beside) && total < 100,
                 Detail::None => self.flow.is_light && is_bar(beside) && !is_bar(cells(room)),
@@ -246,7 +253,8 @@ impl LayoutChoices<'_> {
         }
         let (cells, label_x) = (cells(room), 1 + producer_width + arrows);
         // A short log does not push its readers to the far edge of a wide screen.
-        let log_width = if is_narrow { room } else { room.min(needed(cells).saturating_add(6).max(60 - label_width)) };
+        let log_width =
+            if is_narrow || self.flow.is_live { room } else { room.min(needed(cells).saturating_add(6).max(60 - label_width)) };
         Layout {
             columns: total,
             rows: 0,

@@ -3,7 +3,7 @@
 //! [`Flow::new`] reads the events of a run once. It lists the participants (`cast`), indexes what happened to each record (`history`)
 //! and chooses the steps that are worth showing (`steps`). [`Flow::frame`] then turns the trace view at any step into a
 //! [`FlowFrame`]: it decides which layers and partitions to show (`focus`), gives everything its place (`layout`) and fills those
-//! places (`draw`). [`Flow::caption`] describes a step in a sentence or two.
+//! places (`draw`). [`Flow::caption`] describes a step in a sentence or two. [`LiveFlow`] keeps the same index for a run in progress.
 //!
 //! ```text
 //! events ──▶ Flow ──▶ FlowFrame ──┬─▶ panes::flow (terminal)
@@ -20,6 +20,7 @@ mod frame;
 mod history;
 mod lag;
 mod layout;
+mod live;
 mod scale;
 mod steps;
 #[cfg(test)]
@@ -38,6 +39,7 @@ use focus::LessonScript;
 pub use focus::{CellSize, FlowOptions};
 pub use frame::{ArrowState, CardKind, Fill, FlowFrame, GridPoint, Item, Marker, Move, RecordState, Shape, Target, Tone, along};
 use history::History;
+pub use live::{LiveFlow, Totals};
 pub use steps::{FlowStep, StepKind};
 
 /// The maximum number of steps in a lesson or an animation, unless the guide alone has more stops.
@@ -59,7 +61,7 @@ pub struct FlowInput<'a> {
 }
 
 /// The index from which the Flow view of any step of a run is computed.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Flow {
     names: Names,
     cast: Cast,
@@ -68,6 +70,8 @@ pub struct Flow {
     steps: Vec<FlowStep>,
     /// Whether the run has so few records that each of them is shown and named.
     is_light: bool,
+    /// Whether the run is still in progress (see [`LiveFlow`]).
+    is_live: bool,
     /// The scenario's description, or an empty string if it does not apply to this run.
     story: String,
     violations: BTreeMap<Step, (String, String)>,
@@ -90,6 +94,7 @@ impl Flow {
             names: names.clone(),
             steps: source.steps(),
             is_light: source.is_light(),
+            is_live: false,
             story: scenario.filter(|_| is_as_written).map(|scenario| scenario.story.clone()).unwrap_or_default(),
             violations: input.violations.iter().rev().cloned().collect(),
             regions: scenario.map(|scenario| scenario.geography.regions.clone()).unwrap_or_default(),
@@ -127,7 +132,7 @@ impl Flow {
     /// Returns the number of partitions that a group has revoked since the first step, which excludes the group's startup.
     fn revoked(&self, reader: usize, step: Step) -> u64 {
         let (first, totals) = (self.steps.first().map_or(step, |first| first.step.min(step)), self.history.consumption.get(reader));
-        totals.map_or(0, |totals| totals.revoked.total(step) - totals.revoked.total(first))
+        totals.filter(|_| !self.is_live).map_or(0, |totals| totals.revoked.total(step) - totals.revoked.total(first))
     }
 
     /// Returns the diagram at `step`. `view` must be the state of the cluster at that step.

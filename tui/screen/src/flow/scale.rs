@@ -12,6 +12,8 @@ use super::focus::{CellSize, Focus};
 const TIMESTAMP: i32 = 8;
 /// The number of characters in the word `commit`.
 const MARKER_WORD: i32 = 6;
+/// The minimum width of a cell in a live run.
+const LIVE_CELL: i32 = 5;
 /// The number of columns for a run of removed records that is collapsed into one slot.
 const COLLAPSED: i32 = 1;
 /// The maximum number of offsets that are examined to fill a window, which bounds the time for a long run of removed records.
@@ -76,6 +78,12 @@ impl Cells {
             }
             CellSize::Fitting => preferred.chain(squares).find(fits).unwrap_or(Self::Bar { end }),
         }
+    }
+
+    /// Returns cells that show the keys and keep their width while the logs grow. A long log shows only its end.
+    pub fn of_live_run(lanes: &[&Lane]) -> Self {
+        let needed = lanes.iter().map(|lane| (lane.key_width + 2).max(columns(lane.end.to_string().len())));
+        Self::Keys { width: needed.max().unwrap_or(0).max(LIVE_CELL), marker: MARKER_WORD }
     }
 
     fn width_at(self, lane: &Lane, offset: Offset) -> i32 {

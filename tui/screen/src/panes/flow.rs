@@ -12,7 +12,7 @@ use crate::screen::layout::Areas;
 use crate::screen::{Model, ViewKind, theme};
 
 /// The maximum width of the diagram. A wider terminal centers it.
-const COLUMNS_MAX: i32 = 132;
+pub const COLUMNS_MAX: i32 = 132;
 /// On a tall screen, the diagram starts this many rows above the caption unless it needs more. The fixed distance keeps the rows in
 /// place when a layer is added.
 const ROWS_ABOVE_CAPTION: i32 = 22;
@@ -61,7 +61,7 @@ impl ScreenView for FlowView {
         let (x, y) = ((pane.width() - columns) / 2, margin.max(pane.height() - (frame.rows + 1).max(ROWS_ABOVE_CAPTION)));
         let rows = pane.height() - y;
         let mut pane = pane.part(x, y, columns, rows);
-        draw(&frame, model, &mut pane);
+        draw(&frame, model.flight(), &mut pane);
         targets(&frame, model, &mut pane);
     }
 
@@ -139,7 +139,8 @@ pub fn draw_caption(model: &Model, caption: &str, pane: &mut Pane<'_>) {
     pane.prose(2, 1, pane.height() - 1, caption, theme::text());
 }
 
-fn draw(frame: &FlowFrame, model: &Model, pane: &mut Pane<'_>) {
+/// Draws a diagram. `flight` is how far its records have traveled, in thousandths of their way.
+pub fn draw(frame: &FlowFrame, flight: Option<i64>, pane: &mut Pane<'_>) {
     arrows(frame, pane);
     for Item { shape, at: (x, y) } in &frame.items {
         let repeated =
@@ -168,7 +169,7 @@ fn draw(frame: &FlowFrame, model: &Model, pane: &mut Pane<'_>) {
             Shape::Marker(marker) => pane.glyph(*x, *y, marker.glyph(), style(marker.tone())),
         }
     }
-    let Some(thousandths) = model.flight() else { return };
+    let Some(thousandths) = flight else { return };
     for travel in &frame.moves {
         let (x, y) = along(&travel.path, thousandths);
         let label = if travel.label.is_empty() { "■" } else { &travel.label };
@@ -259,7 +260,7 @@ fn targets(frame: &FlowFrame, model: &Model, pane: &mut Pane<'_>) {
                 index.into_iter().for_each(|index| pane.target(at.0, at.1, width, 1, ClickTarget::Partition(index)));
             }
             // The what-if menu injects faults in a terminal.
-            Target::Server { .. } | Target::Link { .. } => {}
+            Target::Server { .. } | Target::Process { .. } | Target::Link { .. } => {}
         }
     }
 }

@@ -137,7 +137,27 @@ impl CaptionWriter<'_> {
                 Some(why) => format!("The coordinator removes {names} from group {group} ({}).", why.text()),
             }
         };
-        sentences(grouped(changes).into_iter().map(sentence).collect())
+        let text = sentences(grouped(changes).into_iter().map(sentence).collect());
+        let group = self.step.reader.and_then(|reader| self.view.group(self.flow.cast.readers.get(reader)?.group()?));
+        match text.strip_suffix('.').filter(|_| self.flow.is_live && group.is_some_and(|group| !group.members.is_empty())) {
+            Some(text) => format!("{text}, so the group rebalances."),
+            None => text,
+        }
+    }
+
+    /// Describes the partitions that the step has given to a different consumer.
+    fn moved(&self) -> String {
+        let group = self.step.reader.and_then(|reader| self.view.group(self.flow.cast.readers.get(reader)?.group()?));
+        let moves = group.into_iter().flat_map(|group| &group.owned).filter_map(|owned| {
+            let [.., before, now] = owned.holdings.as_slice() else { return None };
+            let is_new = self.parts.iter().any(|event| (event.process, event.at) == (now.process, now.from));
+            let names = (self.name(before.process), self.name(now.process));
+            (is_new && names.0 != names.1).then_some((names, owned.partition))
+        });
+        let sentence = |((from, to), partitions): ((String, String), Vec<TopicPartition>)| {
+            format!("{} {} from {from} to {to}", self.partitions(partitions.clone()), verb(partitions.len(), "moves", "move"))
+        };
+        grouped(moves).into_iter().take(3).map(sentence).collect::<Vec<_>>().join("; ")
     }
 
     /// Returns whether each of the clients still has a member in the group.
@@ -204,6 +224,9 @@ impl CaptionWriter<'_> {
                 verb(idle, "One member stays", "The other members stay")
             ),
         };
-        format!("In group {group}, {}.{idle}", shares.join("; "))
+        match Some(self.moved()).filter(|moved| self.flow.is_live && !moved.is_empty()) {
+            Some(moved) => format!("In group {group}, {moved}.{idle}"),
+            None => format!("In group {group}, {}.{idle}", shares.join("; ")),
+        }
     }
 }

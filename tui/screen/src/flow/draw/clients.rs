@@ -74,9 +74,11 @@ impl Painter<'_> {
                 ];
                 let end = self.texts((layout.label_x, y), (2, layout.columns - 1), texts);
                 self.card((layout.label_x, y), (end - layout.label_x, 1), kind);
+                self.process_target(producer.process, (layout.label_x, y), end - layout.label_x);
                 layout.label_x - 2
             } else {
                 self.card((1, y), (layout.producer_width - 1, layout.producer_rows), kind);
+                self.process_target(producer.process, (1, y), layout.producer_width - 1);
                 let mut end = self.text((1, y), fitting(&[&producer.name], layout.producer_width - 1), Tone::Client);
                 if layout.producer_rows == 3 {
                     self.text((1, y + 1), acks, Tone::Dim);
@@ -160,6 +162,7 @@ impl Painter<'_> {
         let end = status.map_or(x - gap, |status| self.text((x, at.1), status, tone));
         let kind = if owner.tone == Tone::Bad { CardKind::Down } else { CardKind::Process };
         self.card(at, (if is_below { end - at.0 } else { room - i32::from(layout.is_table && !layout.is_narrow) }, 1), kind);
+        owner.process.into_iter().for_each(|process| self.process_target(process, at, room));
         place.track.into_iter().for_each(|y| self.track(layout, (block, shown), place.reader, y));
         // In a table, one arrow leads to the row's first reader.
         let is_first = block.readers.first().is_some_and(|first| first.reader == place.reader);

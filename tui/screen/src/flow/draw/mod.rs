@@ -93,7 +93,10 @@ pub(super) fn frame(flow: &Flow, events: &[Event], view: &View, step: Step, opti
     };
     let top = painter.servers();
     if focus.lanes.is_empty() {
-        let sentence = ["This run has no topic, so there are no records to show.", "This run has no topic."];
+        let sentence = match flow.is_live {
+            true => ["The cluster has no topic yet.", "No topic yet."],
+            false => ["This run has no topic, so there are no records to show.", "This run has no topic."],
+        };
         painter.text((1, top + 1), fitting(&sentence, options.columns - 2), Tone::Plain);
         return FlowFrame { rows: top + 2, ..painter.frame };
     }
@@ -207,6 +210,11 @@ impl Painter<'_> {
 
     fn card(&mut self, at: GridPoint, (width, height): (i32, i32), kind: CardKind) {
         self.put(at, Shape::Card { width, height, kind });
+    }
+
+    /// Makes a process clickable in a live run.
+    fn process_target(&mut self, process: ProcessId, at: GridPoint, width: i32) {
+        self.frame.targets.extend(self.flow.is_live.then_some(Target::Process { process, at, width }));
     }
 
     fn name(&self, process: ProcessId) -> String {

@@ -97,8 +97,7 @@ impl Painter<'_> {
             }
         };
         let members = self.members(reader, group, is_rebalancing);
-        let count = if reader.members.is_empty() { members.len() } else { reader.members.len() };
-        let per_row = columns(count.div_ceil(usize::try_from(rows).unwrap_or(1)).max(1));
+        let per_row = columns(members.len().div_ceil(usize::try_from(rows).unwrap_or(1)).max(1));
         let (pitch, name) = (((end - x) / per_row).min(reader.member_width + 19), reader.member_width);
         if pitch < name + 9 {
             let present = || members.iter().flatten();
@@ -156,7 +155,12 @@ impl Painter<'_> {
             };
             Some((self.name(*process), vec![status.to_owned()], tone))
         };
-        reader.members.iter().map(member).collect()
+        let mut visible: Vec<&ProcessId> = reader.members.iter().filter(|it| !self.options.hidden.contains(it)).collect();
+        if self.flow.is_live {
+            // A consumer that is replaced keeps its name but gets a higher ID.
+            visible.sort_by_cached_key(|process| Some(self.name(**process)).map(|name| (name.len(), name)));
+        }
+        visible.into_iter().map(member).collect()
     }
 
     fn backlog(&mut self, layout: &Layout, (index, reader): (usize, &Subscriber), (x, y, rows): (i32, i32, i32)) {

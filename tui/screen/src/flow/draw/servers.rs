@@ -54,7 +54,9 @@ impl<'a> Painter<'a> {
 
     fn sections(&self) -> Vec<ServerGroup<'a>> {
         let (flow, all) = (self.flow, self.view.processes());
-        let servers = |is_meant: &dyn Fn(ProcessId) -> bool| all.iter().filter(|it| is_meant(it.process)).collect::<Vec<_>>();
+        let servers = |is_meant: &dyn Fn(ProcessId) -> bool| {
+            all.iter().filter(|it| is_meant(it.process) && !self.options.hidden.contains(&it.process)).collect::<Vec<_>>()
+        };
         let is_broker = |process| matches!(process, ProcessId::Broker(_));
         let is_controller = |process| matches!(process, ProcessId::Controller(_));
         if (1..=REGIONS_MAX).contains(&flow.regions.len()) {
@@ -145,6 +147,7 @@ impl<'a> Painter<'a> {
         }
         self.card(at, size, if outage(server).is_some() { CardKind::Down } else { CardKind::Process });
         self.texts(at, (1, at.0 + size.0), [(self.name(server.process), Tone::Strong), (state.to_owned(), tone)]);
+        self.process_target(server.process, at, size.0);
         if server.is_up() {
             self.frame.targets.push(Target::Server { process: server.process, at, width: size.0 });
         }

@@ -141,7 +141,8 @@ impl StepKind {
     }
 
     /// Returns whether the kind is part of a record's normal way through the cluster.
-    fn is_traffic(self) -> bool {
+    #[must_use]
+    pub fn is_traffic(self) -> bool {
         (Self::Send..=Self::Commit).contains(&self)
     }
 
@@ -204,7 +205,7 @@ pub struct FlowStep {
 }
 
 impl FlowStep {
-    fn new(event: &Event, kind: StepKind) -> Self {
+    pub(super) fn new(event: &Event, kind: StepKind) -> Self {
         Self {
             step: event.step,
             shown: event.step,
@@ -223,8 +224,14 @@ impl FlowStep {
     }
 
     /// Returns a step that shows the state at an event without describing the event.
-    fn pause(event: &Event, kind: StepKind) -> Self {
+    pub(super) fn pause(event: &Event, kind: StepKind) -> Self {
         Self { events: Vec::new(), ..Self::new(event, kind) }
+    }
+
+    /// Returns whether a record is stored or processed for the second time at this step.
+    #[must_use]
+    pub fn is_duplicate(&self) -> bool {
+        matches!(self.remark, Some(Remark::Duplicate | Remark::Repeated))
     }
 
     /// Appends a later step to this one.
@@ -236,7 +243,7 @@ impl FlowStep {
     }
 
     /// Returns what two steps must have in common to be merged or to count as a repetition.
-    fn class(&self) -> (StepKind, Option<std::mem::Discriminant<Remark>>) {
+    pub(super) fn class(&self) -> (StepKind, Option<std::mem::Discriminant<Remark>>) {
         (self.kind, self.remark.as_ref().map(std::mem::discriminant))
     }
 }
@@ -264,18 +271,12 @@ impl StepInputs<'_> {
         let is_light = self.is_light();
         let mut steps = vec![FlowStep::pause(opening, StepKind::Opening)];
         let stops: BTreeMap<Step, usize> = self.script.stops.iter().map(|stop| (stop.step, stop.index)).collect();
-        let mut losses: BTreeMap<Step, TopicPartition> = BTreeMap::new();
-        for (partition, timeline) in &self.history.losses {
-            losses.extend(timeline.until(Step(u32::MAX)).iter().map(|(step, _)| (*step, *partition)));
-        }
+        let losses = self.losses();
         // The number of network and disk faults that are active.
         let mut faults = 0;
         let mut remarks: Vec<std::mem::Discriminant<Remark>> = Vec::new();
         for event in self.events.iter().skip_while(|event| event.step <= opening.step) {
-            let mut found = self.classify(event);
-            if let Some(partition) = losses.get(&event.step) {
-                found = Some(FlowStep { partition: Some(*partition), ..FlowStep::new(event, StepKind::Loss) });
-            }
+            let mut found = self.loss_or_other(event, &losses);
             let is_violation = self.violations.contains(&event.step);
             if is_violation {
                 found = Some(FlowStep { is_essential: true, ..found.unwrap_or_else(|| FlowStep::new(event, StepKind::Violation)) });
@@ -312,15 +313,34 @@ impl StepInputs<'_> {
         }
         let mut next = Step(u32::MAX);
         for step in steps.iter_mut().rev() {
-            // A new topic or partition is drawn only after the controllers have committed it and its leader has started.
-            if step.kind == StepKind::Admin && step.stop.is_none() {
-                let count = self.events.partition_point(|event| event.step < next && event.at.since(step.at) <= ADMIN_DELAY);
-                self.events.get(count.saturating_sub(1)).into_iter().for_each(|last| (step.step, step.at) = (last.step, last.at));
-            }
-            step.shown = crate::screen::recording::with_links(self.events, step.step);
+            self.settle(step, next);
             next = step.step;
         }
         steps
+    }
+
+    /// Returns the partition of each step at which a loss is revealed.
+    pub fn losses(&self) -> BTreeMap<Step, TopicPartition> {
+        let all = self.history.losses.iter();
+        all.flat_map(|(partition, timeline)| timeline.until(Step(u32::MAX)).iter().map(|(step, _)| (*step, *partition))).collect()
+    }
+
+    /// Like `classify`, but an event that reveals one of `losses` is always a step.
+    pub fn loss_or_other(&self, event: &Event, losses: &BTreeMap<Step, TopicPartition>) -> Option<FlowStep> {
+        match losses.get(&event.step) {
+            Some(partition) => Some(FlowStep { partition: Some(*partition), ..FlowStep::new(event, StepKind::Loss) }),
+            None => self.classify(event),
+        }
+    }
+
+    /// Decides which state of the cluster a step shows. `next` is the position of the following step.
+    pub fn settle(&self, step: &mut FlowStep, next: Step) {
+        // A new topic or partition is drawn only after the controllers have committed it and its leader has started.
+        if step.kind == StepKind::Admin && step.stop.is_none() {
+            let count = self.events.partition_point(|event| event.step < next && event.at.since(step.at) <= ADMIN_DELAY);
+            self.events.get(count.saturating_sub(1)).into_iter().for_each(|last| (step.step, step.at) = (last.step, last.at));
+        }
+        step.shown = crate::screen::recording::with_links(self.events, step.step);
     }
 
     /// Returns the last event before the first record, fault or guide stop. Everything earlier is the setup of the cluster.
@@ -370,7 +390,7 @@ impl StepInputs<'_> {
 }
 
 /// Adds a step, or merges it with a recent step of the same class. The merged step moves to the end.
-fn merge(steps: &mut Vec<FlowStep>, mut new: FlowStep) {
+pub(super) fn merge(steps: &mut Vec<FlowStep>, mut new: FlowStep) {
     let is_about_group = |step: &FlowStep| step.kind.layer() == Layer::Group;
     for (index, old) in steps.iter().enumerate().rev().take(LOOKBACK) {
         if old.stop.is_some() || new.at.since(old.at) > Duration::from_secs(1) {

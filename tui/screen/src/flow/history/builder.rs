@@ -1,215 +1,31 @@
-//! Indexes the facts that the trace view does not keep, such as how often a record was consumed and how long a producer has waited.
-//!
-//! Invariant: every query takes a step and ignores later events, so a frame never reveals what happens next.
+//! Adds events to the [`History`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bytes::Bytes;
 use tribunal::error::ErrorCode;
 use tribunal::event::{
     ApiKey, BatchFacts, ClientFact, ControllerFact, DiskFault, Event, Fact, FaultFact, FaultIndex, GroupFact, LogFact, NetworkFact,
-    Purpose, ReplicaFact, SentRecord, WorldFact, event_at,
+    Purpose, ReplicaFact, WorldFact, event_at,
 };
-use tribunal::ids::{BrokerSet, Digest, Offset, ProcessId, SendId, Step, TopicPartition};
+use tribunal::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::View;
 
-use super::cast::Cast;
-use super::frame::COLORS;
+use super::{History, Key, RecordSends, Remark, Sending};
+use crate::flow::cast::Cast;
+use crate::flow::frame::COLORS;
 
-/// The number of times at which each reader's lag is sampled.
-const SAMPLES: u64 = 48;
 /// The maximum number of keys in a consumer's table.
 const TABLE_MAX: usize = 16;
 /// The number of offsets below a new leader's log end that are searched for lost records.
 const LOSS_SEARCHED: u64 = 1_000;
-/// The minimum time between a send and its acknowledgment that a caption calls a wait.
-pub(super) const SLOW: Duration = Duration::from_millis(250);
 
-/// A value that changes during the run.
-#[derive(Clone, Debug)]
-pub(super) struct Changing<T>(Vec<(Step, T)>);
-
-impl<T> Default for Changing<T> {
-    fn default() -> Self {
-        Self(Vec::new())
-    }
-}
-
-impl<T> Changing<T> {
-    fn set(&mut self, step: Step, value: T) {
-        self.0.push((step, value));
-    }
-
-    /// Returns the entries up to and including `step`.
-    pub fn until(&self, step: Step) -> &[(Step, T)] {
-        self.0.get(..self.0.partition_point(|(at, _)| *at <= step)).unwrap_or_default()
-    }
-
-    pub fn at(&self, step: Step) -> Option<&T> {
-        self.until(step).last().map(|(_, value)| value)
-    }
-
-    fn last(&self) -> Option<&T> {
-        self.0.last().map(|(_, value)| value)
-    }
-}
-
-/// A running total.
-impl Changing<u64> {
-    fn add(&mut self, step: Step, count: u64) {
-        self.set(step, self.last().copied().unwrap_or(0) + count);
-    }
-
-    pub fn total(&self, step: Step) -> u64 {
-        self.at(step).copied().unwrap_or(0)
-    }
-}
-
-/// A record that an application has sent.
-#[derive(Clone, Debug)]
-pub(super) struct RecordSends {
-    pub record: Arc<SentRecord>,
-    producer: ProcessId,
-    /// The step of the latest send, and the number of times that an application sent the same key and value.
-    step: Step,
-    sends: usize,
-    /// The offsets at which a leader appended the record, and the time of the first append.
-    stored: Vec<(TopicPartition, Offset)>,
-    pub first_stored: Option<Instant>,
-}
-
-#[derive(Clone, Debug)]
-pub(super) struct Key {
-    pub color: u8,
-    /// The number of distinct values that were sent with the key.
-    pub values: u32,
-    /// The producer that last wrote the key, and the partition that it wrote to.
-    partition: Option<(ProcessId, TopicPartition)>,
-}
-
-/// Something unusual about an event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Remark {
-    /// A leader stored a record that its log already contained.
-    Duplicate,
-    /// A record was stored or processed after this record, which was sent later.
-    Overtaken(Digest),
-    /// The record's key was last written to this other partition.
-    KeyMoved(TopicPartition),
-    /// A record was consumed again.
-    Repeated,
-    /// A consumer's new position is this many records behind the records that were already consumed.
-    Rewound(u64),
-    /// A consumer's new position is past this many records that were never consumed.
-    Skipped(u64),
-}
-
-/// The state of a producer's sends.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Sending {
-    /// The time at which the oldest unacknowledged record was sent.
-    pub waits_since: Option<Instant>,
-    pub acknowledged: u64,
-    pub failed: u64,
-    /// The time that the latest acknowledgment took.
-    pub latency: Duration,
-}
-
-/// The progress of one reader in one partition.
+/// The state that is needed only to add further events.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Track {
-    pub position: Changing<Offset>,
-    /// The latest offset to which the position was set explicitly. An unconsumed record below it has been skipped.
-    pub floor: Changing<Offset>,
-    /// Whether the reader commits an offset for the partition at any time in the run.
-    pub commits: bool,
-    /// The steps at which each offset was consumed. The digest is unknown for external consumers.
-    consumed: BTreeMap<Offset, Vec<(Step, Option<Digest>)>>,
-}
-
-impl Track {
-    /// Returns how often a record was consumed up to `step`. If `digest` is `None`, any record at the offset counts.
-    pub fn times(&self, offset: Offset, digest: Option<Digest>, step: Step) -> usize {
-        let is_meant =
-            |(at, seen): &&(Step, Option<Digest>)| *at <= step && seen.zip(digest).is_none_or(|(one, other)| one == other);
-        self.consumed.get(&offset).map_or(0, |times| times.iter().filter(is_meant).count())
-    }
-}
-
-/// The totals of one reader over all of its partitions.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Consumption {
-    pub consumed: Changing<u64>,
-    pub repeated: Changing<u64>,
-    pub skipped: Changing<u64>,
-    pub revoked: Changing<u64>,
-    pub lag: Changing<u64>,
-    /// The latest record of each key, as the consumer has seen it.
-    pub table: BTreeMap<Bytes, Changing<Digest>>,
-    /// The record of each key that was sent last, among those that were consumed.
-    newest: BTreeMap<Bytes, (Step, Digest)>,
-}
-
-/// The links or the disk that a fault has affected.
-#[derive(Clone, Debug, Default)]
-pub(super) struct FaultScope {
-    /// The one-way links that the fault has cut, on which it has dropped messages, and on which it has delayed messages.
-    pub cut: BTreeSet<(ProcessId, ProcessId)>,
-    pub lossy: BTreeSet<(ProcessId, ProcessId)>,
-    pub slow: BTreeSet<(ProcessId, ProcessId)>,
-    pub delay: Duration,
-    /// The server whose disk the fault has affected, and the way in which the disk failed.
-    pub disk: Option<(ProcessId, DiskFault)>,
-}
-
-#[derive(Clone, Debug, Default)]
-pub(super) struct History {
-    pub sent: BTreeMap<Digest, RecordSends>,
-    pub keys: BTreeMap<Bytes, Key>,
-    pub remarks: BTreeMap<Step, Remark>,
-    /// The producer of each appended batch.
-    pub writers: BTreeMap<Step, ProcessId>,
-    /// The steps at which a controller that reloads its log reports an existing topic as created.
-    pub reloads: BTreeSet<Step>,
-    /// The record and the time since its send, for each acknowledgment and retry.
-    pub outcomes: BTreeMap<Step, (Digest, Duration)>,
-    pub duplicates: BTreeMap<(TopicPartition, Offset, Digest), Step>,
-    /// The acknowledged records that each partition has lost, each with the step at which a leader first lacked it.
-    pub losses: BTreeMap<TopicPartition, Changing<(Offset, Digest)>>,
-    pub sending: BTreeMap<ProcessId, Changing<Sending>>,
-    /// A word or two about a client's current problem, or an empty string.
-    pub problems: BTreeMap<ProcessId, Changing<&'static str>>,
-    /// The progress of each reader in each partition, by their indexes.
-    pub tracks: BTreeMap<(usize, usize), Track>,
-    pub consumption: Vec<Consumption>,
-    /// The number of records appended to each topic, by topic name.
-    pub written: BTreeMap<String, Changing<u64>>,
-    pub configs: BTreeMap<(String, String), Changing<Option<String>>>,
-    /// The faults that have affected a link or a disk.
-    pub faults: BTreeMap<FaultIndex, FaultScope>,
-    /// The former ISR at each step at which the controller changed an ISR but kept the leader.
-    pub isr_changes: BTreeMap<Step, BrokerSet>,
-    /// The former log end offset at each step at which a restarted broker recovered a shorter log.
-    pub shortened: BTreeMap<Step, Offset>,
-    /// The commits that changed a committed offset. Auto-commit also repeats unchanged offsets.
-    pub new_commits: BTreeSet<Step>,
-    /// The time that each broker took to respond to its followers' fetch requests.
-    pub fetch_times: BTreeMap<ProcessId, Changing<Duration>>,
-    pub has_wrong_clocks: bool,
-    pub has_slow_disks: bool,
-    pub has_controller_faults: bool,
-    /// The times of the first send and of the last record that was appended or consumed.
-    pub traffic: Option<(Instant, Instant)>,
-}
-
-/// The state that is needed only while the history is built.
-struct HistoryBuilder<'a> {
-    history: History,
-    events: &'a [Event],
-    cast: &'a Cast,
-    view: View,
+pub(in crate::flow) struct BuilderState {
+    /// The cluster after the last event that was added.
+    pub view: View,
     pending: BTreeMap<ProcessId, BTreeMap<SendId, (Instant, Digest)>>,
     /// The latest send of each producer that a partition has stored.
     newest: BTreeMap<(ProcessId, TopicPartition), (Step, Digest)>,
@@ -218,84 +34,54 @@ struct HistoryBuilder<'a> {
     latest_faults: BTreeMap<ProcessId, FaultIndex>,
 }
 
-impl History {
-    pub fn of(events: &[Event], cast: &Cast) -> Self {
-        let is_send = |event: &&Event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }));
-        let is_traffic = |event: &&Event| match &event.fact {
-            Fact::Client(ClientFact::PollReturned { poll }) => !poll.records.is_empty(),
-            Fact::Client(fact) => {
-                matches!(
-                    fact,
-                    ClientFact::SendInvoked { .. } | ClientFact::RecordProcessed { .. } | ClientFact::RecordsFetched { .. }
-                )
-            }
-            _ => false,
-        };
-        let traffic = events.iter().find(is_send).zip(events.iter().rfind(is_traffic)).map(|(first, last)| (first.at, last.at));
-        let history = Self { traffic, consumption: vec![Consumption::default(); cast.readers.len()], ..Self::default() };
-        let (pending, newest, lost, latest_faults) = Default::default();
-        let mut builder = HistoryBuilder { history, events, cast, view: View::new(), pending, newest, lost, latest_faults };
-        let samples =
-            traffic.into_iter().flat_map(|(from, to)| (0..SAMPLES).map(move |nth| from.0 + to.since(from).0 / SAMPLES * nth));
-        let mut samples = samples.map(Instant).peekable();
-        for event in events {
-            builder.compare(event);
-            builder.view.apply(event);
-            builder.observe(event);
-            while samples.next_if(|at| *at <= event.at).is_some() {
-                builder.sample(event.step);
-            }
-        }
-        // A loss that no election or truncation revealed is still found at the end of the run.
-        if let Some(last) = events.last() {
-            cast.lanes.iter().for_each(|lane| builder.find_losses(lane.id, Offset::ZERO, last.step));
-        }
-        builder.history
-    }
-
-    pub fn config(&self, topic: &str, key: &str, step: Step) -> Option<&str> {
-        self.configs.get(&(topic.to_owned(), key.to_owned()))?.at(step)?.as_deref()
-    }
-
-    /// Returns the acknowledged records that a partition lacks at the step of `view`.
-    pub fn lost<'a>(&'a self, view: &'a View, id: TopicPartition) -> impl Iterator<Item = (Offset, Digest)> + 'a {
-        let losses = self.losses.get(&id).zip(view.step()).map(|(losses, step)| losses.until(step)).unwrap_or_default();
-        let is_lost = move |(offset, digest): &(Offset, Digest)| view.partition(id).is_some_and(|it| !it.is_kept(*offset, *digest));
-        losses.iter().map(|(_, record)| *record).filter(is_lost)
-    }
+pub(in crate::flow) struct HistoryBuilder<'a> {
+    pub history: &'a mut History,
+    pub state: &'a mut BuilderState,
+    pub events: &'a [Event],
+    pub cast: &'a Cast,
 }
 
 impl HistoryBuilder<'_> {
+    pub fn add(&mut self, event: &Event) {
+        self.compare(event);
+        self.state.view.apply(event);
+        self.observe(event);
+    }
+
     /// Notes what an event changes. The view does not include the event yet.
     fn compare(&mut self, event: &Event) {
         match &event.fact {
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
-                let before = self.view.partition(*partition).and_then(|partition| partition.committed.as_ref());
+                let before = self.state.view.partition(*partition).and_then(|partition| partition.committed.as_ref());
                 let before = before.filter(|before| before.leader == now.leader && before.isr != now.isr);
                 self.history.isr_changes.extend(before.map(|before| (event.step, before.isr)));
             }
             Fact::Controller(ControllerFact::TopicCreated { topic }) => {
-                self.history.reloads.extend(self.view.topics().iter().any(|known| known.id == topic.id).then_some(event.step));
+                self.history
+                    .reloads
+                    .extend(self.state.view.topics().iter().any(|known| known.id == topic.id).then_some(event.step));
             }
             Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) => {
-                let before = self.view.partition(*partition).and_then(|partition| partition.committed_by(group));
+                let before = self.state.view.partition(*partition).and_then(|partition| partition.committed_by(group));
                 self.history.new_commits.extend((before.unwrap_or_default() != *offset).then_some(event.step));
                 if let Some(track) = self.cast.reader_of(event).zip(self.cast.lane_index(*partition)) {
                     self.history.tracks.entry(track).or_default().commits = true;
                 }
             }
             Fact::Log(LogFact::LogRecovered { recovery }) => {
-                let replicas = self.view.partition(recovery.partition).into_iter().flat_map(|partition| &partition.replicas);
+                let replicas = self.state.view.partition(recovery.partition).into_iter().flat_map(|partition| &partition.replicas);
                 let before = replicas.filter(|log| ProcessId::Broker(log.broker) == event.process).map(|log| log.end).max();
                 self.history.shortened.extend(before.filter(|end| *end > recovery.end).map(|end| (event.step, end)));
             }
-            Fact::Fault(FaultFact::FaultStruck { fault, target: Some(target) }) => _ = self.latest_faults.insert(*target, *fault),
+            Fact::Fault(FaultFact::FaultStruck { fault, target: Some(target) }) => {
+                _ = self.state.latest_faults.insert(*target, *fault);
+            }
             _ => {}
         }
     }
 
     fn observe(&mut self, event: &Event) {
-        let (step, history) = (event.step, &mut self.history);
+        let (step, history) = (event.step, &mut *self.history);
         match &event.fact {
             Fact::Client(fact) => {
                 self.observe_producer(event, fact);
@@ -322,13 +108,13 @@ impl HistoryBuilder<'_> {
             Fact::World(WorldFact::ClockSet { offset_us, .. }) => history.has_wrong_clocks |= *offset_us != 0,
             Fact::World(WorldFact::DiskFaulted { fault: how, .. }) => {
                 history.has_slow_disks |= *how == DiskFault::Stalled;
-                if let Some(fault) = self.latest_faults.get(&event.process) {
+                if let Some(fault) = self.state.latest_faults.get(&event.process) {
                     history.faults.entry(*fault).or_default().disk = Some((event.process, *how));
                 }
             }
             Fact::World(fact) if fact.is_end_of_process() || matches!(fact, WorldFact::ProcessPaused {}) => {
                 history.has_controller_faults |= matches!(event.process, ProcessId::Controller(_));
-                if fact.is_end_of_process() && self.pending.remove(&event.process).is_some() {
+                if fact.is_end_of_process() && self.state.pending.remove(&event.process).is_some() {
                     self.update_sending(event, |_| {});
                 }
             }
@@ -339,7 +125,7 @@ impl HistoryBuilder<'_> {
     fn observe_producer(&mut self, event: &Event, fact: &ClientFact) {
         match fact {
             ClientFact::SendInvoked { send, record, .. } => {
-                let (history, step) = (&mut self.history, event.step);
+                let (history, step) = (&mut *self.history, event.step);
                 let sent = history.sent.entry(record.digest).or_insert_with(|| {
                     if let Some(key) = &record.key {
                         let color = u8::try_from(history.keys.len() % usize::from(COLORS)).unwrap_or(0);
@@ -355,7 +141,7 @@ impl HistoryBuilder<'_> {
                     }
                 });
                 (sent.step, sent.sends, sent.producer) = (step, sent.sends + 1, event.process);
-                self.pending.entry(event.process).or_default().insert(*send, (event.at, record.digest));
+                self.state.pending.entry(event.process).or_default().insert(*send, (event.at, record.digest));
                 self.update_sending(event, |_| {});
             }
             ClientFact::SendAcknowledged { send, digest, .. } => {
@@ -369,7 +155,7 @@ impl HistoryBuilder<'_> {
                 self.update_sending(event, |now| now.failed += 1);
             }
             ClientFact::SendRetried { first, .. } => {
-                if let Some((at, digest)) = self.pending.get(&event.process).and_then(|pending| pending.get(first)) {
+                if let Some((at, digest)) = self.state.pending.get(&event.process).and_then(|pending| pending.get(first)) {
                     self.history.outcomes.insert(event.step, (*digest, event.at.since(*at)));
                 }
             }
@@ -382,14 +168,14 @@ impl HistoryBuilder<'_> {
 
     /// Removes a send from the pending sends, and returns how long it was pending.
     fn finish(&mut self, event: &Event, send: SendId) -> Duration {
-        let sent = self.pending.get_mut(&event.process).and_then(|pending| pending.remove(&send));
+        let sent = self.state.pending.get_mut(&event.process).and_then(|pending| pending.remove(&send));
         sent.map_or(Duration::ZERO, |(at, _)| event.at.since(at))
     }
 
     fn update_sending(&mut self, event: &Event, change: impl FnOnce(&mut Sending)) {
         let timeline = self.history.sending.entry(event.process).or_default();
         let mut now = timeline.last().copied().unwrap_or_default();
-        now.waits_since = self.pending.get(&event.process).and_then(|pending| pending.values().next()).map(|(at, _)| *at);
+        now.waits_since = self.state.pending.get(&event.process).and_then(|pending| pending.values().next()).map(|(at, _)| *at);
         change(&mut now);
         timeline.set(event.step, now);
     }
@@ -403,8 +189,8 @@ impl HistoryBuilder<'_> {
 
     fn observe_append(&mut self, event: &Event, partition: TopicPartition, batch: &BatchFacts) {
         let (ProcessId::Broker(broker), Some(lane)) = (event.process, self.cast.lane(partition)) else { return };
-        let (history, mut written) = (&mut self.history, 0);
-        let log = self.view.partition(partition).and_then(|partition| partition.replica(broker));
+        let (history, mut written) = (&mut *self.history, 0);
+        let log = self.state.view.partition(partition).and_then(|partition| partition.replica(broker));
         // Two producers can send identical records, so the request is a better witness than the record.
         let sender = match event.trail.origin.some().and_then(|step| event_at(self.events, step)).map(|request| &request.fact) {
             Some(Fact::Network(NetworkFact::MessageDelivered { from: client @ ProcessId::Client(_), .. })) => Some(*client),
@@ -422,7 +208,7 @@ impl HistoryBuilder<'_> {
             let is_duplicate = sent.stored.len() >= sent.sends && sent.stored.iter().filter(is_held).count() >= sent.sends;
             sent.stored.push((partition, record.offset));
             sent.first_stored.get_or_insert(event.at);
-            let newest = self.newest.entry((producer, partition)).or_insert((sent.step, record.digest));
+            let newest = self.state.newest.entry((producer, partition)).or_insert((sent.step, record.digest));
             let overtaken = (newest.0 > sent.step).then_some(Remark::Overtaken(newest.1));
             *newest = (*newest).max((sent.step, record.digest));
             let key = record.key.as_ref().and_then(|key| history.keys.get_mut(key));
@@ -501,10 +287,11 @@ impl HistoryBuilder<'_> {
     }
 
     fn consume(&mut self, step: Step, reader: usize, (partition, offset): (TopicPartition, Offset), digest: Option<Digest>) {
-        let history = &mut self.history;
+        let history = &mut *self.history;
         let (Some(lane), Some(totals)) = (self.cast.lane_index(partition), history.consumption.get_mut(reader)) else { return };
         let track = history.tracks.entry((reader, lane)).or_default();
-        let is_repeated = track.consumed.get(&offset).is_some_and(|times| times.iter().any(|(_, seen)| *seen == digest));
+        let is_repeated = offset < track.forgotten
+            || track.consumed.get(&offset).is_some_and(|times| times.iter().any(|(_, seen)| *seen == digest));
         track.consumed.entry(offset).or_default().push((step, digest));
         totals.consumed.add(step, 1);
         if is_repeated {
@@ -555,20 +342,20 @@ impl HistoryBuilder<'_> {
     }
 
     /// Notes the acknowledged records at or above `from` that the partition no longer has.
-    fn find_losses(&mut self, id: TopicPartition, from: Offset, step: Step) {
-        let Some(partition) = self.view.partition(id).filter(|partition| !partition.is_deleted) else { return };
+    pub fn find_losses(&mut self, id: TopicPartition, from: Offset, step: Step) {
+        let Some(partition) = self.state.view.partition(id).filter(|partition| !partition.is_deleted) else { return };
         let end = partition.acked.last().map_or(from, |(last, _)| last.next());
         let overwritten = partition.overwritten.iter().map(|(offset, acked)| (*offset, acked));
         for (offset, acked) in overwritten.chain(partition.acked.range(from, end.max(from))) {
-            if !partition.is_kept(offset, acked.digest) && self.lost.insert((id, offset, acked.digest)) {
+            if !partition.is_kept(offset, acked.digest) && self.state.lost.insert((id, offset, acked.digest)) {
                 self.history.losses.entry(id).or_default().set(step, (offset, acked.digest));
             }
         }
     }
 
-    fn sample(&mut self, step: Step) {
+    pub fn sample(&mut self, step: Step) {
         for index in 0..self.cast.readers.len() {
-            let lag = self.history.total_lag(self.cast, &self.view, index, step);
+            let lag = self.history.total_lag(self.cast, &self.state.view, index, step);
             self.history.consumption.get_mut(index).into_iter().for_each(|totals| totals.lag.set(step, lag));
         }
     }

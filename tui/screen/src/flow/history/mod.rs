@@ -1,0 +1,286 @@
+//! Indexes the facts that the trace view does not keep, such as how often a record was consumed and how long a producer has waited.
+//!
+//! Invariant: every query takes a step and ignores later events, so a frame never reveals what happens next.
+
+mod builder;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tribunal::event::{ClientFact, DiskFault, Event, Fact, FaultIndex, SentRecord};
+use tribunal::ids::{BrokerSet, Digest, Offset, ProcessId, Step, TopicPartition};
+use tribunal::time::{Duration, Instant};
+use tribunal::trace::View;
+
+use super::cast::Cast;
+pub(super) use builder::{BuilderState, HistoryBuilder};
+
+/// The number of times at which each reader's lag is sampled.
+const SAMPLES: u64 = 48;
+/// The number of sends, and the number of consumed offsets in each partition, that [`History::forget`] keeps.
+const SENDS_KEPT: usize = 2_000;
+const OFFSETS_KEPT: usize = 500;
+/// The minimum time between a send and its acknowledgment that a caption calls a wait.
+pub(super) const SLOW: Duration = Duration::from_millis(250);
+
+/// A value that changes during the run.
+#[derive(Clone, Debug)]
+pub(super) struct Changing<T>(Vec<(Step, T)>);
+
+impl<T> Default for Changing<T> {
+    fn default() -> Self {
+        Self(Vec::new())
+    }
+}
+
+impl<T> Changing<T> {
+    fn set(&mut self, step: Step, value: T) {
+        self.0.push((step, value));
+    }
+
+    /// Returns the entries up to and including `step`.
+    pub fn until(&self, step: Step) -> &[(Step, T)] {
+        self.0.get(..self.0.partition_point(|(at, _)| *at <= step)).unwrap_or_default()
+    }
+
+    pub fn at(&self, step: Step) -> Option<&T> {
+        self.until(step).last().map(|(_, value)| value)
+    }
+
+    /// Drops the values that were replaced before `step`.
+    fn forget(&mut self, step: Step) {
+        self.0.drain(..self.until(step).len().saturating_sub(1));
+    }
+
+    fn last(&self) -> Option<&T> {
+        self.0.last().map(|(_, value)| value)
+    }
+}
+
+/// A running total.
+impl Changing<u64> {
+    fn add(&mut self, step: Step, count: u64) {
+        self.set(step, self.last().copied().unwrap_or(0) + count);
+    }
+
+    pub fn total(&self, step: Step) -> u64 {
+        self.at(step).copied().unwrap_or(0)
+    }
+}
+
+/// A record that an application has sent.
+#[derive(Clone, Debug)]
+pub(super) struct RecordSends {
+    pub record: Arc<SentRecord>,
+    pub producer: ProcessId,
+    /// The step of the latest send, and the number of times that an application sent the same key and value.
+    step: Step,
+    sends: usize,
+    /// The offsets at which a leader appended the record, and the time of the first append.
+    stored: Vec<(TopicPartition, Offset)>,
+    pub first_stored: Option<Instant>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Key {
+    pub color: u8,
+    /// The number of distinct values that were sent with the key.
+    pub values: u32,
+    /// The producer that last wrote the key, and the partition that it wrote to.
+    partition: Option<(ProcessId, TopicPartition)>,
+}
+
+/// Something unusual about an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Remark {
+    /// A leader stored a record that its log already contained.
+    Duplicate,
+    /// A record was stored or processed after this record, which was sent later.
+    Overtaken(Digest),
+    /// The record's key was last written to this other partition.
+    KeyMoved(TopicPartition),
+    /// A record was consumed again.
+    Repeated,
+    /// A consumer's new position is this many records behind the records that were already consumed.
+    Rewound(u64),
+    /// A consumer's new position is past this many records that were never consumed.
+    Skipped(u64),
+}
+
+/// The state of a producer's sends.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Sending {
+    /// The time at which the oldest unacknowledged record was sent.
+    pub waits_since: Option<Instant>,
+    pub acknowledged: u64,
+    pub failed: u64,
+    /// The time that the latest acknowledgment took.
+    pub latency: Duration,
+}
+
+/// The progress of one reader in one partition.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Track {
+    pub position: Changing<Offset>,
+    /// The latest offset to which the position was set explicitly. An unconsumed record below it has been skipped.
+    pub floor: Changing<Offset>,
+    /// Whether the reader commits an offset for the partition at any time in the run.
+    pub commits: bool,
+    /// The steps at which each offset was consumed. The digest is unknown for external consumers.
+    consumed: BTreeMap<Offset, Vec<(Step, Option<Digest>)>>,
+    /// The offset below which [`History::forget`] has dropped the entries of `consumed`. Those records count as consumed once.
+    forgotten: Offset,
+}
+
+impl Track {
+    /// Returns how often a record was consumed up to `step`. If `digest` is `None`, any record at the offset counts.
+    pub fn times(&self, offset: Offset, digest: Option<Digest>, step: Step) -> usize {
+        let is_meant =
+            |(at, seen): &&(Step, Option<Digest>)| *at <= step && seen.zip(digest).is_none_or(|(one, other)| one == other);
+        self.consumed.get(&offset).map_or(0, |times| times.iter().filter(is_meant).count()) + usize::from(offset < self.forgotten)
+    }
+}
+
+/// The totals of one reader over all of its partitions.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Consumption {
+    pub consumed: Changing<u64>,
+    pub repeated: Changing<u64>,
+    pub skipped: Changing<u64>,
+    pub revoked: Changing<u64>,
+    pub lag: Changing<u64>,
+    /// The latest record of each key, as the consumer has seen it.
+    pub table: BTreeMap<Bytes, Changing<Digest>>,
+    /// The record of each key that was sent last, among those that were consumed.
+    newest: BTreeMap<Bytes, (Step, Digest)>,
+}
+
+/// The links or the disk that a fault has affected.
+#[derive(Clone, Debug, Default)]
+pub(super) struct FaultScope {
+    /// The one-way links that the fault has cut, on which it has dropped messages, and on which it has delayed messages.
+    pub cut: BTreeSet<(ProcessId, ProcessId)>,
+    pub lossy: BTreeSet<(ProcessId, ProcessId)>,
+    pub slow: BTreeSet<(ProcessId, ProcessId)>,
+    pub delay: Duration,
+    /// The server whose disk the fault has affected, and the way in which the disk failed.
+    pub disk: Option<(ProcessId, DiskFault)>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct History {
+    pub sent: BTreeMap<Digest, RecordSends>,
+    pub keys: BTreeMap<Bytes, Key>,
+    pub remarks: BTreeMap<Step, Remark>,
+    /// The producer of each appended batch.
+    pub writers: BTreeMap<Step, ProcessId>,
+    /// The steps at which a controller that reloads its log reports an existing topic as created.
+    pub reloads: BTreeSet<Step>,
+    /// The record and the time since its send, for each acknowledgment and retry.
+    pub outcomes: BTreeMap<Step, (Digest, Duration)>,
+    pub duplicates: BTreeMap<(TopicPartition, Offset, Digest), Step>,
+    /// The acknowledged records that each partition has lost, each with the step at which a leader first lacked it.
+    pub losses: BTreeMap<TopicPartition, Changing<(Offset, Digest)>>,
+    pub sending: BTreeMap<ProcessId, Changing<Sending>>,
+    /// A word or two about a client's current problem, or an empty string.
+    pub problems: BTreeMap<ProcessId, Changing<&'static str>>,
+    /// The progress of each reader in each partition, by their indexes.
+    pub tracks: BTreeMap<(usize, usize), Track>,
+    pub consumption: Vec<Consumption>,
+    /// The number of records appended to each topic, by topic name.
+    pub written: BTreeMap<String, Changing<u64>>,
+    pub configs: BTreeMap<(String, String), Changing<Option<String>>>,
+    /// The faults that have affected a link or a disk.
+    pub faults: BTreeMap<FaultIndex, FaultScope>,
+    /// The former ISR at each step at which the controller changed an ISR but kept the leader.
+    pub isr_changes: BTreeMap<Step, BrokerSet>,
+    /// The former log end offset at each step at which a restarted broker recovered a shorter log.
+    pub shortened: BTreeMap<Step, Offset>,
+    /// The commits that changed a committed offset. Auto-commit also repeats unchanged offsets.
+    pub new_commits: BTreeSet<Step>,
+    /// The time that each broker took to respond to its followers' fetch requests.
+    pub fetch_times: BTreeMap<ProcessId, Changing<Duration>>,
+    pub has_wrong_clocks: bool,
+    pub has_slow_disks: bool,
+    pub has_controller_faults: bool,
+    /// The times of the first send and of the last record that was appended or consumed.
+    pub traffic: Option<(Instant, Instant)>,
+}
+
+impl History {
+    pub fn of(events: &[Event], cast: &Cast) -> Self {
+        let is_send = |event: &&Event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }));
+        let is_traffic = |event: &&Event| match &event.fact {
+            Fact::Client(ClientFact::PollReturned { poll }) => !poll.records.is_empty(),
+            Fact::Client(fact) => {
+                matches!(
+                    fact,
+                    ClientFact::SendInvoked { .. } | ClientFact::RecordProcessed { .. } | ClientFact::RecordsFetched { .. }
+                )
+            }
+            _ => false,
+        };
+        let traffic = events.iter().find(is_send).zip(events.iter().rfind(is_traffic)).map(|(first, last)| (first.at, last.at));
+        let mut history = Self { traffic, consumption: vec![Consumption::default(); cast.readers.len()], ..Self::default() };
+        let mut builder = HistoryBuilder { history: &mut history, state: &mut BuilderState::default(), events, cast };
+        let samples =
+            traffic.into_iter().flat_map(|(from, to)| (0..SAMPLES).map(move |nth| from.0 + to.since(from).0 / SAMPLES * nth));
+        let mut samples = samples.map(Instant).peekable();
+        for event in events {
+            builder.add(event);
+            while samples.next_if(|at| *at <= event.at).is_some() {
+                builder.sample(event.step);
+            }
+        }
+        // A loss that no election or truncation revealed is still found at the end of the run.
+        if let Some(last) = events.last() {
+            cast.lanes.iter().for_each(|lane| builder.find_losses(lane.id, Offset::ZERO, last.step));
+        }
+        history
+    }
+
+    /// Drops the details that only a frame before `step` would need, so that the history of an endless run stays small.
+    pub fn forget(&mut self, step: Step) {
+        let mut sends: Vec<Step> = self.sent.values().map(|sent| sent.step).collect();
+        sends.sort_unstable();
+        let oldest = sends.iter().rev().nth(SENDS_KEPT).map_or(Step(0), |oldest| step.min(*oldest));
+        let lost: BTreeSet<Digest> = self.losses.values().flat_map(|all| &all.0).map(|(_, (_, digest))| *digest).collect();
+        self.sent.retain(|digest, sent| sent.step >= oldest || lost.contains(digest));
+        if self.keys.len() > 2 * SENDS_KEPT {
+            let used: BTreeSet<&Bytes> = self.sent.values().filter_map(|sent| sent.record.key.as_ref()).collect();
+            self.keys.retain(|key, _| used.contains(key));
+            self.consumption.iter_mut().for_each(|totals| totals.newest.retain(|key, _| used.contains(key)));
+        }
+        self.remarks = self.remarks.split_off(&step);
+        self.writers = self.writers.split_off(&step);
+        self.outcomes = self.outcomes.split_off(&step);
+        self.new_commits = self.new_commits.split_off(&step);
+        self.sending.values_mut().for_each(|timeline| timeline.forget(step));
+        self.written.values_mut().for_each(|timeline| timeline.forget(step));
+        self.fetch_times.values_mut().for_each(|timeline| timeline.forget(step));
+        for track in self.tracks.values_mut() {
+            track.position.forget(step);
+            while track.consumed.len() > OFFSETS_KEPT
+                && let Some(first) = track.consumed.first_entry().filter(|first| first.get().iter().all(|(at, _)| *at < step))
+            {
+                track.forgotten = track.forgotten.max(first.remove_entry().0.next());
+            }
+        }
+        for totals in &mut self.consumption {
+            [&mut totals.consumed, &mut totals.repeated].into_iter().for_each(|timeline| timeline.forget(step));
+            totals.table.values_mut().for_each(|timeline| timeline.forget(step));
+        }
+    }
+
+    pub fn config(&self, topic: &str, key: &str, step: Step) -> Option<&str> {
+        self.configs.get(&(topic.to_owned(), key.to_owned()))?.at(step)?.as_deref()
+    }
+
+    /// Returns the acknowledged records that a partition lacks at the step of `view`.
+    pub fn lost<'a>(&'a self, view: &'a View, id: TopicPartition) -> impl Iterator<Item = (Offset, Digest)> + 'a {
+        let losses = self.losses.get(&id).zip(view.step()).map(|(losses, step)| losses.until(step)).unwrap_or_default();
+        let is_lost = move |(offset, digest): &(Offset, Digest)| view.partition(id).is_some_and(|it| !it.is_kept(*offset, *digest));
+        losses.iter().map(|(_, record)| *record).filter(is_lost)
+    }
+}

@@ -1,0 +1,349 @@
+//! The Flow view of a run that is still in progress, such as the playground or a served cluster.
+//!
+//! Events arrive in batches. A step depends on the events that follow it, so a step is final only when it is [`LiveFlow::DELAY`]
+//! older than the latest batch. Its caption is written at that point.
+//!
+//! Invariant: the size of a [`LiveFlow`] and the cost of a batch do not grow with the number of old events, apart from the logs in
+//! the view. Only the recent events and the recent steps are kept.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use tribunal::client::application::ApplicationSetup;
+use tribunal::event::{ClientFact, ControllerFact, Event, Fact, FaultIndex, LogFact, Names, event_at, split_at_step};
+use tribunal::ids::{ProcessId, Step, TopicPartition};
+use tribunal::scenario::{ProducerSpec, Scenario};
+use tribunal::time::{Duration, Instant};
+use tribunal::trace::View;
+
+use super::cast::FlowProducer;
+use super::history::{BuilderState, Consumption, HistoryBuilder, SLOW};
+use super::steps::{StepInputs, merge};
+use super::{Flow, FlowFrame, FlowOptions, FlowStep, StepKind};
+
+/// The time for which events are kept. The window must include the causes of a rebalance after a session timeout.
+const WINDOW: Duration = Duration::from_secs(12);
+/// The time for which events are kept if the longer window has more than [`EVENTS_MAX`] events.
+const WINDOW_MIN: Duration = Duration::from_secs(4);
+const EVENTS_MAX: usize = 40_000;
+const STEPS_KEPT: usize = 1_000;
+/// A producer that has sent more records than this in the last two seconds gets summaries instead of a step for each record.
+const BUSY_SENDS: usize = 12;
+/// The time without any step after which the traffic is summarized.
+const SUMMARY_GAP: Duration = Duration::from_secs(5);
+
+/// The numbers of records that a run has affected up to a step.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Totals {
+    pub acknowledged: u64,
+    /// The acknowledged records that their partition no longer has.
+    pub lost: u64,
+    /// The second copies that retries have stored.
+    pub duplicates: u64,
+    /// The records that a consumer group has processed again.
+    pub repeated: u64,
+    pub skipped: u64,
+    pub failed: u64,
+    /// The longest time for which a producer has currently been waiting for an acknowledgment.
+    pub waited: Duration,
+}
+
+/// The index of a run in progress.
+#[derive(Clone, Debug)]
+pub struct LiveFlow {
+    flow: Flow,
+    state: BuilderState,
+    /// The recent events.
+    events: Vec<Event>,
+    /// The cluster before each batch of `events`.
+    views: VecDeque<View>,
+    /// The caption of each final step.
+    captions: Vec<Arc<str>>,
+    /// The steps that later events can still extend.
+    open: Vec<FlowStep>,
+    /// The first event that has not been classified.
+    unclassified: Step,
+    /// The time before which events are part of the cluster's setup and form no steps.
+    opening: Instant,
+    end: Instant,
+    scenario: Option<Arc<Scenario>>,
+    /// The displayed name of each client whose name in the scenario differs from it.
+    aliases: Arc<BTreeMap<String, String>>,
+}
+
+impl LiveFlow {
+    /// The age at which a step becomes final.
+    pub const DELAY: Duration = Duration::from_secs(1);
+
+    /// Creates the index of a run without events. The first step follows `opening`.
+    #[must_use]
+    pub fn new(opening: Instant) -> Self {
+        Self {
+            flow: Flow { is_light: true, is_live: true, ..Flow::default() },
+            state: BuilderState::default(),
+            events: Vec::new(),
+            views: VecDeque::new(),
+            captions: Vec::new(),
+            open: Vec::new(),
+            unclassified: Step(0),
+            opening,
+            end: Instant::ZERO,
+            scenario: None,
+            aliases: Arc::default(),
+        }
+    }
+
+    /// Sets the scenario, whose producers are shown even before they send a record. `aliases` maps names in the scenario to the
+    /// names that are displayed.
+    pub fn set_scenario(&mut self, scenario: Arc<Scenario>, aliases: BTreeMap<String, String>) {
+        self.flow.regions.clone_from(&scenario.geography.regions);
+        self.flow.read_committed = scenario.promises().read_committed;
+        (self.scenario, self.aliases) = (Some(scenario), Arc::new(aliases));
+        self.name_all();
+    }
+
+    /// Names a client that has joined the run.
+    pub fn set_name(&mut self, process: ProcessId, name: String) {
+        self.flow.names.set_process(process, name);
+    }
+
+    fn name_all(&mut self) {
+        let Some(scenario) = &self.scenario else { return };
+        for (process, name) in scenario.processes() {
+            self.flow.names.set_process(process, self.aliases.get(&name).cloned().unwrap_or(name));
+        }
+        (0..).zip(&scenario.faults).for_each(|(index, fault)| self.flow.names.set_fault(FaultIndex(index), fault.text.clone()));
+    }
+
+    /// Adds the next events, which must be all events up to the time `end`.
+    pub fn extend(&mut self, batch: impl IntoIterator<Item = Event>, end: Instant) {
+        let known = self.events.len();
+        self.events.extend(batch);
+        self.end = end;
+        self.views.push_back(self.state.view.clone());
+        self.events.iter().skip(known).for_each(|event| self.flow.names.observe(event));
+        if known == 0 {
+            self.name_all();
+        }
+        let (Flow { cast, history, names, .. }, new) = (&mut self.flow, self.events.get(known..).unwrap_or_default());
+        if let Some(moved) = cast.add_lanes(new, names) {
+            let tracks = std::mem::take(&mut history.tracks).into_iter();
+            history.tracks = tracks.filter_map(|((reader, lane), track)| Some(((reader, *moved.get(lane)?), track))).collect();
+        }
+        cast.observe(new, names);
+        self.add_declared();
+        let (Flow { cast, history, .. }, new) = (&mut self.flow, self.events.get(known..).unwrap_or_default());
+        history.consumption.resize_with(cast.readers.len(), Consumption::default);
+        let mut builder = HistoryBuilder { history, state: &mut self.state, events: &self.events, cast };
+        new.iter().for_each(|event| builder.add(event));
+        self.classify();
+        self.finish_steps();
+        self.forget();
+    }
+
+    /// Adds what the scenario says about its clients, which a whole run would reveal only through later events.
+    fn add_declared(&mut self) {
+        let (Some(scenario), Flow { cast, names, .. }) = (&self.scenario, &mut self.flow) else { return };
+        for ProducerSpec { setup, .. } in &scenario.producers {
+            let lanes = cast.lanes.iter().enumerate();
+            let lanes =
+                lanes.filter(|(_, it)| it.topic == setup.topic && setup.partition.is_none_or(|only| only == it.id.partition));
+            let (process, lanes) = (setup.process, lanes.map(|(index, _)| index).collect());
+            match cast.producers.iter_mut().find(|known| known.process == process) {
+                Some(known) => known.lanes = lanes,
+                None => {
+                    let name = names.process(process).into_owned();
+                    cast.producers.push(FlowProducer { process, name, acks: setup.config.acks, lanes });
+                }
+            }
+        }
+        for setup in scenario.consumers.iter().map(|consumer| &consumer.setup) {
+            let reports = setup.config.group_id.is_some() || setup.application != ApplicationSetup::default();
+            cast.readers.iter_mut().filter(|it| it.members.contains(&setup.process)).for_each(|it| it.processes |= reports);
+        }
+        for client in cast.clients.values_mut() {
+            self.aliases.get(client.as_str()).into_iter().for_each(|alias| *client = Arc::new(alias.clone()));
+        }
+    }
+
+    /// Turns the events that are old enough into open steps. A send is a step only if it is slow, which takes time to find out.
+    fn classify(&mut self) {
+        let Flow { cast, history, script, .. } = &self.flow;
+        let inputs = StepInputs { events: &self.events, cast, history, script, violations: &[], budget: None };
+        let (losses, busy) = (inputs.losses(), self.busy_producers());
+        let is_busy = |digest| history.sent.get(digest).is_none_or(|sent| busy.contains(&sent.producer));
+        for event in split_at_step(&self.events, self.unclassified).1.iter().take_while(|event| self.end.since(event.at) >= SLOW) {
+            self.unclassified = event.step.next();
+            // An operator's command can fail long after it was given, for example while the controller is down.
+            let has_failed = matches!(event.fact, Fact::Client(ClientFact::AdminAnswered { code: Some(_), .. }));
+            let failure = || has_failed.then(|| FlowStep::new(event, StepKind::Error));
+            let Some(step) = inputs.loss_or_other(event, &losses).or_else(failure).filter(|_| event.at >= self.opening) else {
+                continue;
+            };
+            let is_routine = match &event.fact {
+                _ if !step.kind.is_traffic() => false,
+                // Under load, only the first of several remarks in a row gets a step.
+                _ if step.remark.is_some() => {
+                    let mut recent = self.open.iter().chain(self.flow.steps.iter().rev().take(4));
+                    !busy.is_empty() && recent.any(|it| it.class() == step.class() && event.at.since(it.at) < SUMMARY_GAP)
+                }
+                Fact::Log(LogFact::RecordsAppended { batch, .. } | LogFact::RecordsReplicated { batch, .. }) => {
+                    batch.records.iter().all(|record| is_busy(&record.digest))
+                }
+                Fact::Client(ClientFact::SendInvoked { .. } | ClientFact::SendAcknowledged { .. }) => busy.contains(&event.process),
+                Fact::Client(ClientFact::RecordProcessed { digest, .. }) => is_busy(digest),
+                Fact::Client(ClientFact::PollReturned { poll }) => poll.records.iter().all(|record| is_busy(&record.digest)),
+                _ => !busy.is_empty() || step.kind == StepKind::HighWatermark,
+            };
+            if !is_routine {
+                merge(&mut self.open, step);
+            }
+        }
+    }
+
+    /// Returns the producers whose records are too many for a step each.
+    fn busy_producers(&self) -> BTreeSet<ProcessId> {
+        let recent = self.events.iter().rev().take_while(|event| self.end.since(event.at) <= Duration::from_secs(2));
+        let mut sends: BTreeMap<ProcessId, usize> = BTreeMap::new();
+        for event in recent.filter(|event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }))) {
+            *sends.entry(event.process).or_default() += 1;
+        }
+        let has_load = |producer: &&ProducerSpec| {
+            producer.load.is_some_and(|load| load.from <= self.end && self.end.since(load.until) < WINDOW)
+        };
+        let loads = self.scenario.iter().flat_map(|scenario| &scenario.producers).filter(has_load).map(|it| it.setup.process);
+        sends.into_iter().filter(|(_, count)| *count > BUSY_SENDS).map(|(process, _)| process).chain(loads).collect()
+    }
+
+    /// Makes the old open steps final and writes their captions.
+    fn finish_steps(&mut self) {
+        let until = self.final_until();
+        let mut done: Vec<FlowStep> = self.open.drain(..self.open.partition_point(|step| step.at <= until)).collect();
+        if let (true, Some(last), Some(event)) = (done.is_empty(), self.flow.steps.last(), self.last_event_by(until)) {
+            let has_traffic = || self.flow.history.written.values().any(|total| total.total(event.step) > total.total(last.step));
+            let is_due = event.at.since(last.at) >= SUMMARY_GAP && self.open.is_empty() && has_traffic();
+            done.extend(is_due.then(|| FlowStep::pause(event, StepKind::Summary)));
+        } else if self.flow.steps.is_empty() && until >= self.opening {
+            let first = self.last_event_by(Instant(self.opening.0.saturating_sub(1)));
+            done.splice(..0, first.map(|event| FlowStep::pause(event, StepKind::Opening)));
+        }
+        let mut done = done.into_iter().peekable();
+        while let Some(mut step) = done.next() {
+            let Flow { cast, history, script, .. } = &self.flow;
+            let next = done.peek().or(self.open.first()).map_or(self.unclassified, |next| next.step);
+            StepInputs { events: &self.events, cast, history, script, violations: &[], budget: None }.settle(&mut step, next);
+            let view = self.view_at(step.shown).unwrap_or_else(|| self.state.view.clone());
+            let is_opening = step.kind == StepKind::Opening;
+            self.flow.steps.push(step);
+            let caption = if is_opening { String::new() } else { self.flow.caption(&self.events, &view, self.captions.len()) };
+            self.captions.push(caption.into());
+        }
+    }
+
+    /// Drops old events and steps. The work is done for many batches at once.
+    fn forget(&mut self) {
+        let window = if self.events.len() > EVENTS_MAX { WINDOW_MIN } else { WINDOW };
+        if self.views.front().is_none_or(|first| self.end.since(first.at()).0 < window.0 + window.0 / 4) {
+            return;
+        }
+        while self.views.get(1).is_some_and(|second| self.end.since(second.at()) >= window) {
+            self.views.pop_front();
+        }
+        let Some((first, step)) = self.views.front().and_then(|first| Some((first, first.step()?))) else { return };
+        self.events.drain(..split_at_step(&self.events, step).0.len());
+        self.flow.history.forget(step);
+        let old = self.flow.steps.len().saturating_sub(STEPS_KEPT);
+        self.flow.steps.drain(..old);
+        self.captions.drain(..old);
+        // A broker that no longer has a replica needs no row.
+        let changed = self.events.iter().filter_map(|event| match &event.fact {
+            Fact::Controller(ControllerFact::PartitionChanged { partition, .. }) => Some(*partition),
+            _ => None,
+        });
+        let changed: BTreeSet<_> = changed.collect();
+        for lane in self.flow.cast.lanes.iter_mut().filter(|lane| !changed.contains(&lane.id)) {
+            let facts = first.partition(lane.id).and_then(|partition| partition.committed.as_ref());
+            facts.into_iter().for_each(|facts| lane.brokers = facts.replicas.iter().copied().collect());
+        }
+    }
+
+    /// Returns the time up to which all steps are final.
+    #[must_use]
+    pub fn final_until(&self) -> Instant {
+        Instant(self.end.0.saturating_sub(Self::DELAY.0))
+    }
+
+    /// Returns the earliest time that can still be shown.
+    #[must_use]
+    pub fn kept_from(&self) -> Instant {
+        self.events.first().map_or(Instant::ZERO, |first| first.at)
+    }
+
+    /// Returns the recent events.
+    #[must_use]
+    pub fn events(&self) -> &[Event] {
+        &self.events
+    }
+
+    #[must_use]
+    pub fn names(&self) -> &Names {
+        &self.flow.names
+    }
+
+    /// Returns the recent final steps with their captions.
+    pub fn steps(&self) -> impl DoubleEndedIterator<Item = (&FlowStep, &str)> + Clone {
+        self.flow.steps.iter().zip(self.captions.iter().map(AsRef::as_ref))
+    }
+
+    /// Returns the last event at or before `time`, unless that event has been dropped.
+    #[must_use]
+    pub fn last_event_by(&self, time: Instant) -> Option<&Event> {
+        self.events.get(self.events.partition_point(|event| event.at <= time).checked_sub(1)?)
+    }
+
+    /// Returns the cluster after the event at `step`, unless that event has been dropped.
+    #[must_use]
+    pub fn view_at(&self, step: Step) -> Option<View> {
+        let mut view = self.views.iter().rfind(|view| view.step() <= Some(step))?.clone();
+        event_at(&self.events, step)?;
+        let (_, later) = split_at_step(&self.events, view.step().map_or(Step(0), Step::next));
+        later.iter().take_while(|event| event.step <= step).for_each(|event| view.apply(event));
+        Some(view)
+    }
+
+    /// Returns the diagram at `step`. `view` must be the state of the cluster at that step.
+    #[must_use]
+    pub fn frame(&self, view: &View, step: Step, options: &FlowOptions) -> FlowFrame {
+        self.flow.frame(&self.events, view, step, options)
+    }
+
+    /// Returns the value of a topic's configuration key at `step`, if the topic overrides the default.
+    #[must_use]
+    pub fn config(&self, topic: &str, key: &str, step: Step) -> Option<&str> {
+        self.flow.history.config(topic, key, step)
+    }
+
+    /// Returns whether a partition lacks an acknowledged record at the step of `view`.
+    #[must_use]
+    pub fn has_loss(&self, partition: TopicPartition, view: &View) -> bool {
+        self.flow.history.lost(view, partition).next().is_some()
+    }
+
+    /// Returns the totals at the step of `view`.
+    #[must_use]
+    pub fn totals(&self, view: &View) -> Totals {
+        let (history, step) = (&self.flow.history, view.step().unwrap_or_default());
+        let sending = || history.sending.values().filter_map(|sending| sending.at(step));
+        Totals {
+            acknowledged: sending().map(|it| it.acknowledged).sum(),
+            // A loss stays a loss while its partition is offline, and after retention has passed its offset.
+            lost: history.losses.values().map(|losses| losses.until(step).len() as u64).sum(),
+            duplicates: history.duplicates.values().filter(|since| **since <= step).count() as u64,
+            repeated: history.consumption.iter().map(|it| it.repeated.total(step)).sum(),
+            skipped: history.consumption.iter().map(|it| it.skipped.total(step)).sum(),
+            failed: sending().map(|it| it.failed).sum(),
+            waited: sending().filter_map(|it| it.waits_since).map(|since| view.at().since(since)).max().unwrap_or_default(),
+        }
+    }
+}
