@@ -25,6 +25,7 @@ pub mod perfetto;
 pub mod position;
 #[cfg(not(target_family = "wasm"))]
 pub mod problem;
+pub mod remote;
 #[cfg(not(target_family = "wasm"))]
 pub mod run;
 #[cfg(not(target_family = "wasm"))]

@@ -54,6 +54,14 @@ pub fn find_step(trace: &Trace, text: &str, is_wanted: fn(&Event) -> bool) -> Re
     Ok(found.map_or(Step(0), |event| event.step))
 }
 
+/// Parses a time such as `1.284s`.
+pub fn read_time(text: &str) -> Result<Instant, String> {
+    match read_position(text) {
+        Some(RunPosition::Time(time)) => Ok(time),
+        _ => Err(format!("invalid time `{text}`: expected a time such as 1.284s")),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -102,7 +102,8 @@ impl ScenarioOptions {
 }
 
 impl Changes {
-    fn is_empty(&self) -> bool {
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
         self.settings.is_empty() && self.faults.is_empty() && self.choices.is_empty() && self.luck.is_none()
     }
 

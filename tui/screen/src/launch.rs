@@ -10,19 +10,26 @@ use tribunal_console::source::{self, RecordedRun, ScenarioOptions};
 use crate::export::Format;
 use crate::screen::layout::SIZE_MIN;
 use crate::screen::result::Judgement;
+use crate::screen::terminal::Playground;
 use crate::screen::theme::{Colours, TerminalEnvironment};
 use crate::screen::{self, Look, Model, Recording, ViewKind};
 
 /// The maximum number of columns or rows in a printed frame.
 const SIDE_MAX: u16 = 1_000;
 
+/// Returns whether standard output is a terminal that can show the UI.
+#[must_use]
+pub fn has_terminal() -> bool {
+    std::io::stdout().is_terminal() && variable("TERM").as_deref() != Some("dumb")
+}
+
 /// Shows a model until the user quits. Returns an error if standard output is not an interactive terminal.
-pub fn open(model: Model, look: Look, has_mouse: bool) -> Result<(), Problem> {
-    if !std::io::stdout().is_terminal() || variable("TERM").as_deref() == Some("dumb") {
+pub fn open(model: Model, look: Look, has_mouse: bool, playground: Playground) -> Result<(), Problem> {
+    if !has_terminal() {
         let help = "print a single frame instead: tribunal watch … --snapshot 80x24";
         return Err(Problem::with_help("an interactive terminal is required to show the run", help));
     }
-    Ok(screen::run(model, look, has_mouse)?)
+    Ok(screen::terminal::run_with(model, look, has_mouse, playground)?)
 }
 
 /// Shows a session at its last step. If there is no terminal, the last step is printed as a single frame.
@@ -35,7 +42,7 @@ pub fn show_end(recorded: RecordedRun) -> Result<(), Problem> {
     if std::io::stdout().is_terminal() && std::io::stdin().is_terminal() {
         // The command that the frame displays works only after the session has been saved to this file.
         model.notice = Some(format!("enter `save {name}` in the shell to save this run"));
-        return open(model, terminal_look(), true);
+        return open(model, terminal_look(), true, |_, _| "a session cannot continue in the playground".to_owned());
     }
     let frame = screen::snapshot(&model, Size::new(80, 24), Format::Text, Look { colours: printed_colours(), ascii: false });
     Ok(std::io::stdout().lock().write_all(frame.as_bytes())?)

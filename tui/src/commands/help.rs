@@ -13,6 +13,7 @@ const TASKS: [(&str, &[(&str, &str)]); 7] = [
     (
         "Learn Kafka",
         &[
+            ("play", "Build a cluster by hand, break it and rewind"),
             ("book", "Read the book"),
             ("learn", "Take the course, with automatically graded exercises"),
             ("museum", "Replay well-known Kafka failures, with and without their fixes"),

@@ -12,6 +12,7 @@ mod learn;
 mod merge;
 mod museum;
 mod open;
+mod play;
 mod replay;
 mod run;
 mod serve;
@@ -39,6 +40,7 @@ struct Arguments {
 enum ProgramCommand {
     Run(run::Run),
     Watch(watch::Watch),
+    Play(play::Play),
     Open(open::Open),
     Explain(explain::Explain),
     Export(export::Export),
@@ -83,6 +85,7 @@ impl ProgramCommand {
     fn on_closed_pipe(&self) -> OnClosedPipe {
         match self {
             Self::Watch(_)
+            | Self::Play(_)
             | Self::Open(_)
             | Self::Explain(_)
             | Self::Export(_)
@@ -123,6 +126,7 @@ pub(crate) fn run() -> ExitCode {
         None => stories::browse(),
         Some(ProgramCommand::Run(command)) => command.execute(),
         Some(ProgramCommand::Watch(command)) => command.execute(),
+        Some(ProgramCommand::Play(command)) => command.execute(),
         Some(ProgramCommand::Open(command)) => command.execute(),
         Some(ProgramCommand::Explain(command)) => command.execute(),
         Some(ProgramCommand::Export(command)) => command.execute(),

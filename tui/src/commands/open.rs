@@ -11,15 +11,16 @@ use tribunal_screen::screen::ViewKind;
 use tribunal_site::page::Page;
 use tribunal_site::page::link::FrameLink;
 use tribunal_site::page::picture::{self as moving, PICTURE, PictureRequest};
+use tribunal_site::page::play::PLAY;
 use tribunal_site::server::{html, public_address, show};
 
 use super::watch::FrameOptions;
 
 /// Show a run in the browser, using a local web server.
-#[derive(Args, Debug)]
+#[derive(Args, Clone, Debug)]
 pub(crate) struct Open {
     /// A scenario file, or the name of a built-in scenario such as 06-lost-ack. Use `picture/06-lost-ack` for the scenario's
-    /// animation. Defaults to the start page.
+    /// animation, and `play` or `play/06-lost-ack` for the playground. Defaults to the start page.
     scenario: Option<String>,
     /// The seed, such as 0x2a17 or 10775. Defaults to the scenario's seed.
     #[arg(long, value_parser = source::seed)]
@@ -62,6 +63,11 @@ impl Open {
             moving::answer(&PictureRequest { address: name.clone(), is_narrow: false })
                 .map_err(|error| Problem::new(error.message))?;
             return Ok((Page::default(), format!("#{name}")));
+        }
+        if name.split('/').next() == Some(PLAY) && !Path::new(name).exists() {
+            let Some(story) = name.strip_prefix("play/") else { return Ok((Page::default(), format!("#{PLAY}"))) };
+            let (page, link) = Self { scenario: Some(story.to_owned()), ..self.clone() }.page()?;
+            return Ok((page, link.replacen('#', "#play/", 1)));
         }
         let (scenario, seed) = source::find_with_seed(name)?;
         self.changes.apply(scenario.clone())?;

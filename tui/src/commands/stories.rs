@@ -11,6 +11,7 @@ use super::watch::Watch;
 
 const FIRST_STEPS: &str = "\
 Commands to try first:
+  tribunal play                            build a cluster by hand, break it and rewind
   tribunal run 06-lost-ack                 see why an acknowledged record is lost
   tribunal watch 06-lost-ack               step through that run, forward and backward
   tribunal run 06-lost-ack --set producer.p1.acks=all

@@ -9,6 +9,7 @@ use ratatui_core::layout::Size;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, Changes, Fortune, ScenarioOptions};
 use tribunal_course::learn::RunSpec;
+use tribunal_play::terminal::continue_run;
 use tribunal_screen::export::Format;
 use tribunal_screen::launch::{self, choose_partition, compared, recording, size, terminal_look};
 use tribunal_screen::narrate::narrate;
@@ -169,7 +170,7 @@ impl Watch {
                 let frame = screen::snapshot(&model, size, self.format.into(), self.printed_look());
                 std::io::stdout().lock().write_all(frame.as_bytes())?;
             }
-            None => launch::open(model, self.terminal_look(), !self.no_mouse)?,
+            None => launch::open(model, chosen_look(self.color, self.ascii), !self.no_mouse, continue_run)?,
         }
         Ok(ExitVerdict::Met)
     }
@@ -177,12 +178,13 @@ impl Watch {
     fn printed_look(&self) -> Look {
         printed_look(self.color, self.ascii)
     }
+}
 
-    fn terminal_look(&self) -> Look {
-        let terminal = terminal_look();
-        let colours = if self.color == ColourChoice::Auto { terminal.colours } else { self.printed_look().colours };
-        Look { colours, ascii: self.ascii || terminal.ascii }
-    }
+/// Returns the color and character settings for this terminal, unless the user has chosen others.
+pub(crate) fn chosen_look(color: ColourChoice, ascii: bool) -> Look {
+    let terminal = terminal_look();
+    let colours = if color == ColourChoice::Auto { terminal.colours } else { printed_look(color, ascii).colours };
+    Look { colours, ascii: ascii || terminal.ascii }
 }
 
 /// Returns the color and character settings for a printed frame. By default, these settings do not depend on the terminal's

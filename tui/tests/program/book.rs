@@ -224,6 +224,7 @@ fn every_command_shown_is_accepted() {
     for (command, page) in sample(commands) {
         // `picture` is not a scenario.
         let command = command.replace("open picture", "open");
+        let command = command.replace("open play", "play");
         // `open` would wait for a browser, and `watch` takes the same options.
         let command = command.strip_prefix("open ").map_or(command.clone(), |options| format!("watch {options}"));
         let command = command.replace("book --open", "book");
@@ -234,7 +235,9 @@ fn every_command_shown_is_accepted() {
             Some(options) => format!("test{options} --help"),
             None => command,
         };
-        let is_screen = command.starts_with("watch ") && !command.contains("--snapshot") && !command.contains("--narrate");
+        let is_screen = (command.starts_with("watch ") || command.starts_with("play"))
+            && !command.contains("--snapshot")
+            && !command.contains("--narrate");
         let command = if is_screen { format!("{command} --snapshot 80x24") } else { command };
         let output = tribunal(&of_two_seeds(&command.replace("--step K", "--step 100")));
         let status = output.status.code();
@@ -309,10 +312,15 @@ fn excerpts() -> Vec<Excerpt> {
     chapters.chain(museum()).chain(frames()).collect()
 }
 
+/// Returns whether the name of an output is the command of a terminal UI.
+fn is_screenshot(name: &str) -> bool {
+    name.starts_with("watch ") || name == "play"
+}
+
 /// Returns the terminal UI frames that pages request by command.
 fn frames() -> Vec<Excerpt> {
     let names = pages().into_values().flat_map(|text| shows(&text)).map(|(name, _)| name);
-    let names: BTreeSet<String> = names.filter(|name| name.starts_with("watch ")).collect();
+    let names: BTreeSet<String> = names.filter(|name| is_screenshot(name)).collect();
     let frame = |name: String| Excerpt {
         command: format!("{name} --snapshot 80x24").into(),
         file: name.into(),

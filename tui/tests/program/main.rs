@@ -12,6 +12,7 @@ mod histories;
 mod learn;
 mod open;
 mod passwords;
+mod play;
 mod process;
 mod regions;
 mod results_files;

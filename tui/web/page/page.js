@@ -125,6 +125,7 @@ async function ask(request) {
 function take(reply) {
   if (reply.copy) copy(reply.copy);
   if (reply.save) download(reply.save);
+  if (reply.go_to) return void (location.hash = reply.go_to);
   if (reply.leaves) return void (location.hash = STORIES);
   if (reply.error) tell([reply.error.message, reply.error.help].filter(Boolean).join("\n"));
   if (!reply.shown) return;
@@ -262,7 +263,7 @@ function fit() {
 
 function show(part) {
   document.body.dataset.part = part;
-  for (const id of ["wait", "picture", "list", "course", "exercise", "run", "editor"]) $(id).hidden = id !== part;
+  for (const id of ["wait", "picture", "playground", "list", "course", "exercise", "run", "editor"]) $(id).hidden = id !== part;
   $("edit").hidden = part !== "run" && part !== "list";
   $("copy-link").hidden = $("copy-command").hidden = part !== "run";
 }
@@ -273,6 +274,7 @@ async function openLink() {
   if (isPicture(link)) return openPicture(link);
   // Without an engine the picture stays, below the reason.
   if (!(await engineIsThere.then(() => true, () => false))) return;
+  if (isPlayground(link)) return openPlayground(link);
   if (link === STORIES) return showStories();
   if (link.split("/")[0] === COURSE) return showCourse(link);
   show("run");
@@ -472,11 +474,12 @@ engineIsThere.catch((error) => {
   tell(error.message);
 });
 // Back from a run that was opened from elsewhere leads to the stories, and not away.
-if (!isPicture(location.hash.slice(1)) && ![STORIES, COURSE].includes(location.hash.slice(1).split("/")[0]) && !history.state) {
+if (!isPicture(location.hash.slice(1)) && ![STORIES, COURSE, PLAY].includes(location.hash.slice(1).split("/")[0]) && !history.state) {
   const { hash } = location;
   history.replaceState({ isList: true }, "", `#${STORIES}`);
   history.pushState({ isRun: true }, "", hash);
 }
 beginCourse();
 beginPicture();
+beginPlayground();
 openLink();

@@ -20,9 +20,11 @@ pub mod site;
 pub const INDEX: &str = include_str!("../page/index.html");
 
 /// The path, the media type and the contents of each file that the web page loads.
-pub const ASSETS: [(&str, &str, &str); 4] = [
+pub const ASSETS: [(&str, &str, &str); 6] = [
     ("/course.js", "text/javascript", include_str!("../page/course.js")),
     ("/picture.js", "text/javascript", include_str!("../page/picture.js")),
+    ("/play.js", "text/javascript", include_str!("../page/play.js")),
+    ("/play.css", "text/css", include_str!("../page/play.css")),
     ("/page.js", "text/javascript", include_str!("../page/page.js")),
     ("/page.css", "text/css", include_str!("../page/page.css")),
 ];

@@ -58,6 +58,7 @@ impl Model {
             },
             around: around.map(|around| Offset(around.0.saturating_add_signed(by.max(0)))),
             scrolled: by.min(0).unsigned_abs(),
+            ..FlowOptions::default()
         }
     }
 

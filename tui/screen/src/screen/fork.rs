@@ -8,6 +8,7 @@ use tribunal::event::Event;
 use tribunal::ids::Step;
 use tribunal::scenario::Scenario;
 use tribunal::sim::host::RunSummary;
+use tribunal::time::Instant;
 use tribunal::trace::diff::first_difference;
 use tribunal::trial::what_if::{Argument, Change};
 use tribunal_console::files::quoted;
@@ -42,6 +43,12 @@ struct Undo {
 }
 
 impl Model {
+    /// Returns the scenario, the seed and the time from which a playground continues this run.
+    pub fn playground_start(&self) -> Result<(&Scenario, u64, Instant), String> {
+        let scenario = self.recording.scenario.as_deref().ok_or("the scenario for this run is not available")?;
+        Ok((scenario, self.recording.trace.run().map_or(scenario.seed, |run| run.seed), self.view.at()))
+    }
+
     /// Reruns the scenario with a change and shows both runs at their first difference. If no different run can be produced, the
     /// method returns the reason as an error and leaves the model unchanged.
     pub fn fork(&mut self, change: &Change) -> Result<(), String> {

@@ -110,6 +110,7 @@ const BEFORE_VIEWS: &[Binding] = bindings! {
     Screen [Char('w')] "w" Why "show why this event happened" "";
     Screen [Char('r')] "r" Follow "follow or unfollow a record" "";
     Screen [Char('f')] "f" TryFault "rerun with a setting or fault" "";
+    Screen [Char('p')] "p" Playground "continue in the playground" "";
     Screen [Char('u')] "u" Undo "undo the last change" "";
     Screen [Char('m')] "m" Shrink "shrink the failing run" "";
     Screen [Char('d')] "d" Doom "find the point of no return" "";
@@ -142,8 +143,8 @@ const AFTER_VIEWS: &[Binding] = bindings! {
     Screen [Code(KeyCode::Up), Char('k')] "↑ k" SelectPrevious "select the previous row" "";
     Screen [Code(KeyCode::Enter)] "Enter" Open "expand, or show the replicas" "";
     Screen [Char('z')] "z" Zoom "zoom, or toggle details" "";
-    Screen [Char('<')] "<" ScrollLeft "scroll to earlier offsets" "";
-    Screen [Char('>')] ">" ScrollRight "scroll to later offsets" "";
+    Screen [Char('<')] "<" ScrollLeft "earlier offsets (>: later)" "";
+    Screen [Char('>')] ">" ScrollRight "" "";
     Screen [Char('g'), Code(KeyCode::Home)] "g" Start "go to the start of the run" "";
     Screen [Char('G'), Code(KeyCode::End)] "G" End "go to the end of the run" "";
     Screen [Char('+'), Char('=')] "+" Faster "play faster (-: slower)" "";

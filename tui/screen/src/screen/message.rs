@@ -41,6 +41,8 @@ pub enum ScreenMessage {
     TryFault,
     /// Undoes the most recent change to the run.
     Undo,
+    /// Continues from the current step in the playground.
+    Playground,
     /// Saves the scenario with the user's changes to a file.
     Save,
     /// Shrinks the failing run.

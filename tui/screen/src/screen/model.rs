@@ -162,6 +162,8 @@ pub enum ScreenEffect {
     Shrink,
     /// Finds the step at which the failure became inevitable ([`Model::find_doom`]), which takes several seconds.
     Doom,
+    /// Continues from the current step in the playground (see [`Model::playground_start`]).
+    Playground,
 }
 
 /// The input of the setting prompt, and the reason why it was rejected.

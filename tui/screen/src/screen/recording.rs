@@ -297,8 +297,7 @@ impl RecordedPartition {
 /// Implements [`Recording::with_links`].
 pub(crate) fn with_links(events: &[Event], step: Step) -> Step {
     let is_link = |event: &&Event| matches!(event.fact, Fact::Fault(FaultFact::LinkCut { .. } | FaultFact::LinkHealed { .. }));
-    let after = usize::try_from(step.0).unwrap_or(usize::MAX).saturating_add(1);
-    events.get(after..).unwrap_or(&[]).iter().take_while(is_link).last().map_or(step, |link| link.step)
+    tribunal::event::split_at_step(events, step).1.iter().skip(1).take_while(is_link).last().map_or(step, |link| link.step)
 }
 
 fn partitions(trace: &Trace, names: &Names, expected: &[Expected]) -> Vec<RecordedPartition> {

@@ -14,6 +14,7 @@ use crossterm::event::{self, DisableBracketedPaste, DisableMouseCapture, EnableM
 use crossterm::event::{KeyCode as TerminalCode, KeyEvent, KeyEventKind, KeyModifiers, MouseEvent, MouseEventKind};
 use crossterm::terminal::{BeginSynchronizedUpdate, EndSynchronizedUpdate};
 use crossterm::{cursor, execute, queue, terminal};
+use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::{Position, Rect};
 use ratatui_core::terminal::Terminal;
 use ratatui_crossterm::CrosstermBackend;
@@ -25,11 +26,19 @@ use super::theme::Look;
 use super::{Model, ScreenMessage, click, frame, keys, update};
 
 /// The minimum time between two frames during playback. Limiting playback to 30 frames per second lets slow connections keep up.
-const FRAME: RealDuration = RealDuration::from_millis(33);
+pub const FRAME: RealDuration = RealDuration::from_millis(33);
+
+/// Runs the playground from a model's current step on a terminal that is already set up. Returns a message for the user.
+pub type Playground = fn(&Model, Look) -> String;
 
 /// Shows a model on the terminal until the user quits. Returns an error if terminal I/O fails.
-pub fn run(mut model: Model, look: Look, with_mouse: bool) -> io::Result<()> {
-    hold(with_mouse, || turn(&mut model, &mut Terminal::new(CrosstermBackend::new(stdout()))?, look))
+pub fn run(model: Model, look: Look, with_mouse: bool) -> io::Result<()> {
+    run_with(model, look, with_mouse, |_, _| "this run cannot continue in the playground".to_owned())
+}
+
+/// Like [`run`], but the user can continue in `playground`. The program supplies that function, because it is in a separate crate.
+pub fn run_with(mut model: Model, look: Look, with_mouse: bool, playground: Playground) -> io::Result<()> {
+    hold(with_mouse, || turn(&mut model, &mut Terminal::new(CrosstermBackend::new(stdout()))?, look, playground))
 }
 
 /// Switches the terminal to raw mode and the alternate screen, runs `body`, and restores the terminal. Returns an error if terminal
@@ -46,7 +55,12 @@ pub fn hold(with_mouse: bool, body: impl FnOnce() -> io::Result<()>) -> io::Resu
     clippy::disallowed_methods,
     reason = "playback follows the wall clock; the model sees only durations"
 )]
-fn turn(model: &mut Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>, look: Look) -> io::Result<()> {
+fn turn(
+    model: &mut Model,
+    terminal: &mut Terminal<CrosstermBackend<io::Stdout>>,
+    look: Look,
+    playground: Playground,
+) -> io::Result<()> {
     let mut last = std::time::Instant::now();
     draw(model, terminal, look)?;
     while !model.is_done {
@@ -69,7 +83,7 @@ fn turn(model: &mut Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>
             is_stale |= take(model, terminal.size()?.into())?;
         }
         if let Some(effect) = model.effect.take() {
-            model.notice = Some(carry_out(effect, model, terminal, look));
+            model.notice = Some(carry_out(effect, model, terminal, look, playground));
             is_stale = true;
         }
         if is_stale {
@@ -80,7 +94,13 @@ fn turn(model: &mut Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>
 }
 
 /// Performs a side effect on behalf of the model and returns a message for the user.
-fn carry_out(effect: ScreenEffect, model: &mut Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>, look: Look) -> String {
+fn carry_out(
+    effect: ScreenEffect,
+    model: &mut Model,
+    terminal: &mut Terminal<CrosstermBackend<io::Stdout>>,
+    look: Look,
+    playground: Playground,
+) -> String {
     // Keep showing the current frame, with the progress in its footer.
     let mut shown = model.clone();
     let mut progress = |words: String| {
@@ -98,6 +118,12 @@ fn carry_out(effect: ScreenEffect, model: &mut Model, terminal: &mut Terminal<Cr
         ScreenEffect::Doom => {
             let _ = progress("rerunning with different random choices (press any key to stop)".to_owned());
             model.find_doom(&mut progress)
+        }
+        ScreenEffect::Playground => {
+            let message = playground(model, look);
+            // The playground has drawn over the previous frame, so the next frame cannot be drawn as a difference.
+            let cleared = terminal.size().and_then(|size| terminal.resize(size.into()));
+            cleared.map_or_else(|error| error.to_string(), |()| message)
         }
         ScreenEffect::Save { name, text } => match tribunal_console::files::create(&name, &text) {
             Ok(file) => format!("saved; use `tribunal run {file}` or `tribunal watch {file}`"),
@@ -130,7 +156,8 @@ fn take(model: &mut Model, area: Rect) -> io::Result<bool> {
 }
 
 /// Converts a terminal key event. Returns `None` for unsupported keys and for key releases.
-pub(super) fn key(event: KeyEvent) -> Option<PressedKey> {
+#[must_use]
+pub fn key(event: KeyEvent) -> Option<PressedKey> {
     // Some terminals also report key releases, which would trigger each action twice.
     if event.kind == KeyEventKind::Release {
         return None;
@@ -171,10 +198,19 @@ fn point(model: &mut Model, area: Rect, mouse: MouseEvent) -> bool {
 }
 
 fn draw(model: &Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>, look: Look) -> io::Result<()> {
+    present(terminal, look, |area| frame(model, area))
+}
+
+/// Shows the buffer that `frame` returns for the terminal's area. Returns an error if terminal I/O fails.
+pub fn present(
+    terminal: &mut Terminal<CrosstermBackend<io::Stdout>>,
+    look: Look,
+    frame: impl FnOnce(Rect) -> Buffer,
+) -> io::Result<()> {
     // Use a synchronized update so that the terminal shows only complete frames and does not flicker.
     queue!(stdout(), BeginSynchronizedUpdate)?;
     terminal.draw(|screen| {
-        let mut buffer = frame(model, screen.area());
+        let mut buffer = frame(screen.area());
         look.apply(&mut buffer);
         screen.buffer_mut().clone_from(&buffer);
     })?;

@@ -67,6 +67,7 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
             model.notice = Some(if is_undone { "the last change was undone" } else { "there is nothing to undo" }.to_owned());
         }
         ScreenMessage::Save => save(model),
+        ScreenMessage::Playground => model.effect = Some(ScreenEffect::Playground),
         ScreenMessage::Shrink => model.prove(ScreenEffect::Shrink),
         ScreenMessage::Doom => model.prove(ScreenEffect::Doom),
         ScreenMessage::CopyCommand => model.effect = Some(ScreenEffect::Copy(model.command())),

@@ -8,6 +8,7 @@ mod routing;
 pub mod security;
 pub mod start;
 pub mod two;
+pub mod watch;
 
 use std::io::Write as _;
 

@@ -11,6 +11,7 @@ use tribunal::scenario::Scenario;
 use tribunal::time::Timestamp;
 use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::remote::RemoteSender;
 use tribunal_console::{output, source};
 use tribunal_serve::security::ControlToken;
 use tribunal_serve::{AddressError, Advertised, Caller, Listen, OpenError, Opened};
@@ -21,6 +22,7 @@ use super::lines::ConsoleLines;
 use super::main_loop::{self, Viewer, end_on_signal};
 use super::security::{self, SecurityOptions};
 use super::two::TwoClusters;
+use super::watch::{LiveView, LiveViewer, Tap};
 use super::without_effect;
 use crate::pair::thread::{LineEnd, start_both};
 use crate::pair::{self, ClusterAddress};
@@ -58,15 +60,26 @@ pub struct ServeOptions {
     seed: u64,
 }
 
+/// What the user sees while the clusters run.
+enum Front {
+    Prompt(Viewer),
+    View(LiveView),
+}
+
 impl ServeOptions {
     /// Serves the cluster of the scenario `name`, or the default cluster, until the program is asked to exit.
-    pub fn serve(&self, name: Option<&String>, viewer: Viewer) -> Result<ExitVerdict, Problem> {
+    /// With `live`, a view of the cluster takes the place of the prompt.
+    pub fn serve(&self, name: Option<&String>, viewer: Viewer, live: Option<LiveViewer>) -> Result<ExitVerdict, Problem> {
         let scenario = name.map(|name| source::find(name)).transpose()?;
         let address = pair::single_address(&self.port, &self.advertise)?;
         let paths = self.declare_outputs(self.shared_paths(name)?, scenario.as_ref())?;
-        let (mut session, opened) = self.open(scenario.as_ref(), &address, tribunal_serve::now(), None)?;
+        let channel = RemoteSender::new();
+        let tap = live.map(|_| channel.0.clone());
+        let (mut session, opened) = self.open(scenario.as_ref(), &address, tribunal_serve::now(), None, tap)?;
         session.protect(paths);
-        let ended = self.attend(&mut session, &opened.caller, &[("", &opened)], self.security.folder().cloned().as_slice(), viewer);
+        let started = session.live_mut().now();
+        let front = live.map_or(Front::Prompt(viewer), |viewer| Front::View(LiveView { viewer, channel, started }));
+        let ended = self.attend(&mut session, &opened.caller, &[("", &opened)], self.security.folder().cloned().as_slice(), front);
         finish_recording(&mut session, self.session.as_deref())?;
         ended
     }
@@ -84,7 +97,7 @@ impl ServeOptions {
         let starts = [(west.clone(), west_address), (east.clone(), east_address)].map(|(scenario, address)| {
             let (options, paths) = (of_cluster(&scenario.name), paths.clone());
             move |end: LineEnd| {
-                let (mut session, opened) = options.open(Some(&scenario), &address, now, Some(end))?;
+                let (mut session, opened) = options.open(Some(&scenario), &address, now, Some(end), None)?;
                 session.protect(paths);
                 Ok((session, opened))
             }
@@ -93,7 +106,13 @@ impl ServeOptions {
         let [west, east] = clusters.each_ref().map(|cluster| (format!("{}.", cluster.name), cluster.opened.clone()));
         let mut two = TwoClusters::of(clusters);
         let folders: Vec<PathBuf> = pair.iter().filter_map(|it| self.security.of_cluster(&it.name).folder().cloned()).collect();
-        let ended = self.attend(&mut two, &Caller::of_this_thread(), &[(&west.0, &west.1), (&east.0, &east.1)], &folders, viewer);
+        let ended = self.attend(
+            &mut two,
+            &Caller::of_this_thread(),
+            &[(&west.0, &west.1), (&east.0, &east.1)],
+            &folders,
+            Front::Prompt(viewer),
+        );
         for cluster in &two.clusters {
             let file = file_of(&cluster.name);
             cluster.ask(move |session| finish_recording(session, file.as_deref()))??;
@@ -112,13 +131,14 @@ impl ServeOptions {
         Ok(self.security.declare_outputs(paths, scenario)?.writing("--session", &self.session, OutputKind::Recording)?)
     }
 
-    /// Starts a cluster and opens its brokers' ports. `line` is the link to the other cluster, if there are two clusters.
+    /// Starts a cluster and opens its brokers' ports. `line` is the link to the other cluster, if there are two clusters. `tap` receives all events.
     fn open(
         &self,
         scenario: Option<&Scenario>,
         address: &ClusterAddress,
         now: Timestamp,
         line: Option<LineEnd>,
+        tap: Option<RemoteSender>,
     ) -> Result<(PromptSession, Opened), Problem> {
         let (cluster, left_out) = ClusterText::served(scenario, now)?;
         let (cluster, protection) = self.security.apply(cluster, scenario)?;
@@ -131,7 +151,10 @@ impl ServeOptions {
         let started = live.now();
         let opened = tribunal_serve::open_protected(&mut live, listen, protection.as_ref(), |mut host| {
             line.into_iter().for_each(|line| line.connect(&mut host, started));
-            Box::new(host)
+            match tap {
+                Some(view) => Box::new(Tap::new(host, view)),
+                None => Box::new(host),
+            }
         });
         let (opened, protected) = opened.map_err(|error| match error {
             OpenError::Security(_) | OpenError::Address(AddressError::Unresolved { .. } | AddressError::OtherCount { .. }) => {
@@ -167,7 +190,7 @@ impl ServeOptions {
         caller: &Caller,
         clusters: &[(&str, &Opened)],
         folders: &[PathBuf],
-        viewer: Viewer,
+        front: Front,
     ) -> Result<ExitVerdict, Problem> {
         let stop = end_on_signal(caller)?;
         // Open the control port before printing the `ready:` line, which scripts wait for.
@@ -183,8 +206,15 @@ impl ServeOptions {
         }
         let ready = clusters.iter().map(|(prefix, opened)| format!("ready: {prefix}bootstrap.servers={}", opened.bootstrap));
         output::line(&ready.collect::<Vec<_>>().join("\n"))?;
-        let mut lines = if self.no_prompt { ConsoleLines::none() } else { ConsoleLines::read(caller, console) };
-        main_loop::run(console, caller, &stop, control.as_ref(), &mut lines, viewer).map(|()| ExitVerdict::Met)
+        match (front, clusters) {
+            (Front::View(view), [(_, opened), ..]) => view.run(console, opened, &stop, control.as_ref())?,
+            (Front::View(_), []) => {}
+            (Front::Prompt(viewer), _) => {
+                let mut lines = if self.no_prompt { ConsoleLines::none() } else { ConsoleLines::read(caller, console) };
+                main_loop::run(console, caller, &stop, control.as_ref(), &mut lines, viewer)?;
+            }
+        }
+        Ok(ExitVerdict::Met)
     }
 }
 

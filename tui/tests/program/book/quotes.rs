@@ -4,7 +4,7 @@
 //! output's first line. If the first line contains only `$ `, running the tests with `UPDATE_BOOK=1` fills in the command.
 
 use super::excerpts::Excerpt;
-use super::{excerpts, pages};
+use super::{excerpts, is_screenshot, pages};
 
 /// The prefix of the line that shows which command produced an output.
 pub const PROMPT: &str = "$ ";
@@ -50,7 +50,7 @@ fn every_output_stands_below_the_command_that_prints_it() {
                 continue;
             };
             // A screenshot of the terminal UI already includes its command, and a source code listing has no command.
-            if let Some(excerpt) = excerpts.iter().find(|excerpt| excerpt.file == shown && !shown.starts_with("watch ")) {
+            if let Some(excerpt) = excerpts.iter().find(|excerpt| excerpt.file == shown && !is_screenshot(shown)) {
                 let command = typed(excerpt);
                 let has_prompt = block.first().is_some_and(|first| *first == prompt(excerpt));
                 if !has_prompt && !commands.contains(&command.as_str()) && command != command_before {

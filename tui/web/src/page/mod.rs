@@ -11,6 +11,7 @@
 //! * [`link`] encodes a run and one of its frames as a URL fragment.
 //! * [`run`](mod@run) executes the run that a link describes.
 //! * [`picture`] regenerates the animation with the user's settings and faults.
+//! * [`play`] serves the playground.
 //! * [`rows`](mod@rows) converts a frame to styled text, and [`words`] describes a frame for screen readers.
 //!
 //! Invariant: every request gets a reply, and no request leaves the web page unusable.
@@ -18,6 +19,7 @@
 pub mod course;
 pub mod link;
 pub mod picture;
+pub mod play;
 pub mod rows;
 pub mod run;
 pub mod words;
@@ -31,6 +33,7 @@ use tribunal::guide::Question;
 use tribunal::scenario::{FaultAction, FaultSpec, ScenarioError, embedded};
 use tribunal::time::Duration;
 use tribunal_console::stories::{Choice, first_sentence, groups};
+use tribunal_play::Playground;
 use tribunal_screen::screen::keys::{self, BINDINGS, Binding, KeyCode, KeyContext, PressedKey};
 use tribunal_screen::screen::layout::SIZE_MIN;
 use tribunal_screen::screen::model::{ScreenEffect, ScreenOverlay};
@@ -40,6 +43,7 @@ use tribunal_screen::screen::{self, Model, ScreenMessage};
 use course::{CourseReply, CourseRequest};
 use link::{FrameLink, packed};
 use picture::{PictureReply, PictureRequest};
+use play::{PlayReply, PlayRequest};
 use run::Texts;
 
 /// The maximum length of a link. Some chat applications truncate longer links.
@@ -76,6 +80,8 @@ pub enum PageRequest {
     Picture { about: PictureRequest },
     /// Fetches the thumbnail of an embedded scenario, as SVG text.
     Thumbnail { name: String },
+    /// A request about the playground. `narrow` selects the diagram for a phone.
+    Play { about: PlayRequest, narrow: bool },
 }
 
 #[derive(Clone, Debug, Default, Serialize)]
@@ -97,6 +103,11 @@ pub struct PageReply {
     pub course: Option<CourseReply>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub picture: Option<PictureReply>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub play: Option<Box<PlayReply>>,
+    /// A link that the page must open.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub go_to: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<PageError>,
     /// Whether the user has closed the run.
@@ -206,13 +217,14 @@ impl From<ScenarioError> for PageError {
 #[derive(Clone, Debug)]
 pub struct Page {
     model: Option<Model>,
+    playground: Option<Playground>,
     texts: Texts,
     size: Size,
 }
 
 impl Default for Page {
     fn default() -> Self {
-        Self { model: None, texts: Texts::new(), size: Size::new(100, 30) }
+        Self { model: None, playground: None, texts: Texts::new(), size: Size::new(100, 30) }
     }
 }
 
@@ -266,6 +278,10 @@ impl Page {
             }
             // A scenario without a thumbnail is still listed, so a failure is not reported.
             PageRequest::Thumbnail { name } => return PageReply { text: picture::thumbnail(&name).ok(), ..reply },
+            PageRequest::Play { about, narrow } => {
+                let answer = play::answer(about, narrow, &mut self.playground, &mut self.texts);
+                return answer.unwrap_or_else(|error| PageReply { error: Some(error), ..reply });
+            }
             PageRequest::Open { link } => self.open(&link),
             PageRequest::Run { text } => self.run(text),
             PageRequest::Size { columns, rows } => {
@@ -353,6 +369,10 @@ impl Page {
             // The web page has only one thread, so a long analysis would freeze it.
             Some(ScreenEffect::Shrink) => model.notice = Some(in_a_terminal(model, "tribunal shrink", "")),
             Some(ScreenEffect::Doom) => model.notice = Some(in_a_terminal(model, "tribunal explain", " --doom")),
+            Some(ScreenEffect::Playground) => {
+                let link = FrameLink::of_command(&model.recording.command).with("at", format!("{}us", model.view.at().0));
+                reply.go_to = Some(format!("{}/{link}", play::PLAY));
+            }
             None => {}
         }
     }
@@ -426,7 +446,7 @@ fn prompt_of(overlay: &ScreenOverlay) -> &'static str {
 
 /// Extra buttons, with labels, for users who have no keyboard. `Tab` needs a button in any case, because a browser uses that key to
 /// move the focus.
-const MISSED: [(&str, &str); 3] = [("Tab", "pane"), ("z", "zoom"), ("S", "save")];
+const MISSED: [(&str, &str); 4] = [("Tab", "pane"), ("z", "zoom"), ("p", "playground"), ("S", "save")];
 
 /// Returns all keyboard shortcuts that are currently available, each with its label.
 fn buttons(model: &Model) -> Vec<(&'static Binding, &'static str)> {

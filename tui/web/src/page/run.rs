@@ -28,10 +28,7 @@ pub type Texts = BTreeMap<String, String>;
 
 /// Opens a link. If the link contains a scenario, the scenario is added to `texts`.
 pub fn open(link: &FrameLink, texts: &mut Texts) -> Result<Model, PageError> {
-    if let Some(packed) = link.get("toml") {
-        texts.insert(link.story.clone(), unpacked(packed)?);
-    }
-    let (name, base) = scenario(&link.story, texts)?;
+    let (name, base) = scenario(link, texts)?;
     let seed = link.get("seed").map(seed).transpose()?;
     let mut command = format!("tribunal watch {}", quoted(&name));
     let mut of_original = command.clone();
@@ -57,8 +54,19 @@ pub fn open(link: &FrameLink, texts: &mut Texts) -> Result<Model, PageError> {
     Ok(model)
 }
 
-/// Returns the full name and contents of the scenario with the given name.
-fn scenario(name: &str, texts: &Texts) -> Result<(String, Scenario), PageError> {
+/// Returns the scenario of a link with all of the link's changes, and the seed.
+pub(super) fn changed(link: &FrameLink, texts: &mut Texts) -> Result<(Scenario, u64), PageError> {
+    let (_, base) = scenario(link, texts)?;
+    let seed = link.get("seed").map_or(Ok(base.seed), seed)?;
+    Ok((link.options.iter().try_fold(base, |scenario, (option, value)| with(&scenario, option, value))?, seed))
+}
+
+/// Returns the full name and contents of a link's scenario.
+fn scenario(link: &FrameLink, texts: &mut Texts) -> Result<(String, Scenario), PageError> {
+    if let Some(packed) = link.get("toml") {
+        texts.insert(link.story.clone(), unpacked(packed)?);
+    }
+    let name = link.story.as_str();
     if let Some(text) = texts.get(name) {
         return Ok((name.to_owned(), Scenario::read(text, name)?));
     }

@@ -12,7 +12,7 @@ use tribunal_console::markup;
 use tribunal_console::text::{reading_time, wrapped};
 use tribunal_screen::flow::{
     ArrowState, CardKind, Fill, Flow, FlowFrame, FlowInput, FlowOptions, GridPoint, Item, Marker, Move, RecordState, Shape,
-    StepKind, Target,
+    StepKind, Target, along,
 };
 use tribunal_screen::panes::put::width;
 
@@ -30,7 +30,7 @@ const FONT: i64 = 15;
 const CAPTION: (i64, i64) = (19, 26);
 /// Steps of the same kind in two compared runs start together if they are at most this far apart in simulated time.
 const SAME: Duration = Duration::from_millis(100);
-const LOOK: &str = include_str!("flow.css");
+pub const LOOK: &str = include_str!("flow.css");
 
 /// A run to animate.
 #[derive(Clone, Copy, Debug)]
@@ -99,7 +99,7 @@ impl Scene {
             svg: element(item),
             keys: vec![Keyframe::shown(0, 100)],
         });
-        let size = (i64::from(frame.columns) * CELL.0 + 2 * MARGIN, 13 * CELL.1 + 2 * MARGIN);
+        let size = canvas((frame.columns, 13));
         Sheet { title: &title, description: "", size, top: 0, length: 0, class: "", look: LOOK, is_file: true }
             .write(&pieces.collect::<Vec<_>>())
     }
@@ -152,7 +152,7 @@ fn scene(title: String, shots: &[FlowStep], names: &Names, form: SceneForm) -> S
     let length = shots.last().map_or(0, |last| last.until);
     let columns = shots.first().map_or(0, |first| first.frame.columns);
     let rows = shots.iter().map(|shot| shot.frame.rows).max().unwrap_or(0);
-    let mut size = (i64::from(columns) * CELL.0 + 2 * MARGIN, i64::from(rows) * CELL.1 + 2 * MARGIN);
+    let mut size = canvas((columns, rows));
     // Elements that appear and disappear together share one animation.
     let mut groups: BTreeMap<(usize, i64, i64), String> = BTreeMap::new();
     for (item, from, until) in spans(shots, |frame| &frame.items) {
@@ -254,7 +254,7 @@ fn targets(shots: &[FlowStep], names: &Names) -> Vec<SceneTarget> {
                 let middle = way.get(way.len().saturating_sub(2)).copied().unwrap_or_default();
                 (format!("Cut the link between {} and {}", ends[0], ends[1]), TargetKind::Link { ends, way, middle })
             }
-            Target::Partition { .. } | Target::Record { .. } => continue,
+            Target::Process { .. } | Target::Partition { .. } | Target::Record { .. } => continue,
         };
         let time = |index: usize| shots.get(index).map_or_else(|| shots.last().map_or(0, |last| last.until + 1), FlowStep::shown);
         match targets.last_mut().filter(|last| last.kind == kind) {
@@ -374,15 +374,42 @@ fn record((room, label): (i64, &str), color: u8, state: RecordState, is_current:
     ring + &card(&format!("k{color} {class}"), size, 4) + &text
 }
 
-fn traveling(travel: &Move, at: i64) -> Piece {
+/// Returns the size of a grid in SVG user units.
+pub fn canvas((columns, rows): (i32, i32)) -> Point {
+    (i64::from(columns) * CELL.0 + 2 * MARGIN, i64::from(rows) * CELL.1 + 2 * MARGIN)
+}
+
+/// Returns the corner and the size of `width` cells in SVG user units.
+pub fn cells(at: GridPoint, width: i32) -> [i64; 4] {
+    [corner(at).0 - 4, corner(at).1, i64::from(width) * CELL.0 + 7, CELL.1]
+}
+
+/// Returns the SVG elements of a single frame. `flight` is how far its records have traveled, in thousandths of their way.
+pub fn still(frame: &FlowFrame, flight: Option<i64>) -> String {
+    let mut items: Vec<&Item> = frame.items.iter().collect();
+    items.sort_by_key(|item| layer(&item.shape));
+    let moves = flight.into_iter().flat_map(|thousandths| {
+        frame.moves.iter().map(move |travel| {
+            let (x, y) = along(&travel.path.iter().copied().map(center).collect::<Vec<_>>(), thousandths);
+            format!("<g transform=\"translate({x} {y})\">{}</g>", token(travel))
+        })
+    });
+    items.into_iter().map(element).chain(moves).collect()
+}
+
+/// Returns a traveling record or acknowledgment that is centered on the origin.
+fn token(travel: &Move) -> String {
     let size = (i64::from(width(&travel.label)).max(1) * CELL.0 + 8, travel.label.as_str());
-    let svg = match travel.color {
+    match travel.color {
         Some(color) => record(size, color, RecordState::Stored, true),
         None => {
             card("ack", (size.0, CELL.1 - 6), 11)
                 + &format!("<text y=\"5\" text-anchor=\"middle\">{}</text>", markup::content(size.1))
         }
-    };
+    }
+}
+
+fn traveling(travel: &Move, at: i64) -> Piece {
     let way: Vec<Point> = travel.path.iter().copied().map(center).collect();
-    Piece { layer: 5, svg, keys: flight(&way, at, 100, false) }
+    Piece { layer: 5, svg: token(travel), keys: flight(&way, at, 100, false) }
 }

@@ -18,7 +18,7 @@
 
 mod cast;
 mod film;
-mod flow;
+pub(crate) mod flow;
 mod keyframes;
 mod moment;
 mod places;

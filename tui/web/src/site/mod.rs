@@ -23,6 +23,7 @@ use tribunal_console::markup;
 
 use crate::page::link::FrameLink;
 use crate::page::picture::PICTURE;
+use crate::page::play::PLAY;
 use sidebar::{Heading, Sidebar};
 
 /// Encodes an SVG image as a data URL.
@@ -178,7 +179,11 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> (Vec<Event<'a>>, Vec<Hea
                 let may_fold = section.is_none_or(|section| section.text != SOURCE);
                 events.push(Event::Html(blocks::block(&language, &text, frame.as_ref(), may_fold).into()));
                 if let (Some(page), Some(link)) = (page, frame.take().or_else(|| link_to_run(&text))) {
-                    let words = if link.get("at").is_some() { "Open this step in your browser" } else { "Run it in your browser" };
+                    let words = match link.get("at") {
+                        _ if link.story.starts_with(PLAY) => "Open the playground in your browser",
+                        Some(_) => "Open this step in your browser",
+                        None => "Run it in your browser",
+                    };
                     events.push(Event::Html(
                         format!("<p class=\"run\"><a href=\"{page}#{}\">{words}</a></p>\n", markup::attribute(&link.to_string()))
                             .into(),
@@ -232,14 +237,21 @@ const FRAME: &str = "<!-- shows watch ";
 /// The heading of the section that explains listings line by line. Those listings are always shown in full.
 const SOURCE: &str = "The source code";
 
-/// Finds the first command that watches or runs a scenario, and returns its link.
+/// Finds the first command that watches, runs or plays a scenario, and returns its link.
 fn link_to_run(text: &str) -> Option<FrameLink> {
-    let is_command = |line: &&str| line.starts_with("tribunal watch ") || line.starts_with("tribunal run ");
+    let is_command =
+        |line: &&str| ["tribunal watch ", "tribunal run ", "tribunal play"].iter().any(|start| line.starts_with(start));
     // In a terminal UI frame, the command is either followed by spaces and the view tabs, or embedded in the timeline's heading.
     let lines = text.lines().map(|line| line.trim_start_matches(['─', ' ']));
     let command = lines.into_iter().find(is_command)?.split("  ").next()?.split(" ─").next()?;
     let mut words = shlex::split(command)?.into_iter().skip(2);
-    let story = words.next().filter(|story| embedded(story).is_some())?;
+    let story = match (command.starts_with("tribunal play"), words.next()) {
+        (true, None) => PLAY.to_owned(),
+        (is_play, story) => {
+            let story = story.filter(|story| embedded(story).is_some())?;
+            if is_play { format!("{PLAY}/{story}") } else { story }
+        }
+    };
     let mut link = FrameLink { story, options: Vec::new() };
     while let Some(word) = words.next() {
         let name = word.strip_prefix("--")?;

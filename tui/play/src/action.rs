@@ -1,0 +1,145 @@
+//! The changes that the user can make to the cluster, and their equivalents on a real Kafka cluster.
+
+use serde::{Deserialize, Serialize};
+use tribunal::event::counted;
+use tribunal::ids::ProcessId;
+use tribunal::trace::narration::listed;
+
+use crate::setting::{KIP_848, Setting};
+use crate::situation::Situation;
+
+/// A change to the cluster. Processes are identified by their displayed names.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub enum Action {
+    Send {
+        producer: String,
+        key: String,
+    },
+    /// Starts a producer that sends this many records per second.
+    StartLoad(u32),
+    StopLoad,
+    AddProducer,
+    /// Adds a consumer to this group.
+    AddConsumer(String),
+    AddGroup,
+    RemoveGroup(String),
+    AddPartition,
+    /// Is always rejected, because Kafka cannot remove a partition.
+    RemovePartition,
+    AddBroker,
+    /// Reassigns the partitions evenly to all brokers.
+    Spread,
+    /// Closes a client, or decommissions a broker.
+    Remove(String),
+    Crash(String),
+    ReplaceDisk(String),
+    Restart(String),
+    Pause(String),
+    Resume(String),
+    Cut {
+        process: String,
+        peers: Vec<String>,
+    },
+    /// Repairs every link of a process that was cut.
+    Heal(String),
+    SkewClock {
+        process: String,
+        seconds: i32,
+    },
+    Set(Setting, String),
+}
+
+const SERVER: &str = "--bootstrap-server b1:9092";
+
+impl Action {
+    /// Describes the action as an instruction, such as `Crash b1`.
+    pub(crate) fn label(&self) -> String {
+        match self {
+            Self::Send { key, .. } => format!("Send \"{key}\""),
+            Self::StartLoad(rate) => format!("Send {} per second", counted(*rate, "record")),
+            Self::StopLoad => "Stop the steady load".to_owned(),
+            Self::AddProducer => "Add a producer".to_owned(),
+            Self::AddConsumer(group) => format!("Add a consumer to {group}"),
+            Self::AddGroup => "Add a consumer group".to_owned(),
+            Self::RemoveGroup(group) => format!("Remove the group {group}"),
+            Self::AddPartition => "Add a partition".to_owned(),
+            Self::RemovePartition => "Remove a partition".to_owned(),
+            Self::AddBroker => "Add a broker".to_owned(),
+            Self::Spread => "Spread the partitions over all brokers".to_owned(),
+            Self::Remove(process) => format!("Remove {process}"),
+            Self::Crash(process) => format!("Crash {process}"),
+            Self::ReplaceDisk(process) => format!("Crash {process} and erase its disk"),
+            Self::Restart(process) => format!("Restart {process}"),
+            Self::Pause(process) => format!("Pause {process}"),
+            Self::Resume(process) => format!("Resume {process}"),
+            Self::Cut { process, peers } => format!("Cut {process} off from {}", listed(peers)),
+            Self::Heal(process) => format!("Heal the links of {process}"),
+            Self::SkewClock { process, seconds } => {
+                format!("Move the clock of {process} {} s {}", seconds.unsigned_abs(), if *seconds < 0 { "back" } else { "ahead" })
+            }
+            Self::Set(setting, value) => format!("Set {} to {value}", setting.name()),
+        }
+    }
+
+    /// Returns the command or the client call that does the same with Apache Kafka.
+    pub(crate) fn equivalent(&self, now: &Situation<'_>) -> String {
+        let topic = now.topic();
+        let is_server = |name: &str| now.find(name).is_some_and(|it| !matches!(it.process, ProcessId::Client(_)));
+        let consume = |group: &str| format!("kafka-console-consumer.sh {SERVER} --topic {topic} --group {group} --from-beginning");
+        let partitions = |count: usize| format!("kafka-topics.sh {SERVER} --alter --topic {topic} --partitions {count}");
+        let reassign = format!("kafka-reassign-partitions.sh {SERVER} --reassignment-json-file plan.json --execute");
+        let firewall = |verb: &str, peers: &[String]| format!("iptables {verb} INPUT -s {} -j DROP (and OUTPUT)", peers.join(","));
+        match self {
+            Self::Send { key, .. } => format!("producer.send(new ProducerRecord<>(\"{topic}\", \"{key}\", value))"),
+            Self::StartLoad(rate) => format!(
+                "kafka-producer-perf-test.sh {SERVER} --topic {topic} --throughput {rate} --num-records 100000 --record-size 16"
+            ),
+            Self::AddProducer => format!("kafka-console-producer.sh {SERVER} --topic {topic}"),
+            Self::AddConsumer(group) => consume(group),
+            Self::AddGroup => consume(&now.next_group()),
+            Self::RemoveGroup(_) => "consumer.close() in each member".to_owned(),
+            Self::AddPartition => partitions(now.partition_count() + 1),
+            Self::RemovePartition => partitions(now.partition_count().saturating_sub(1)),
+            Self::AddBroker => "kafka-server-start.sh server.properties, with a new node.id".to_owned(),
+            Self::Spread | Self::Set(Setting::ReplicationFactor, _) => reassign,
+            Self::Remove(process) if is_server(process) => format!("{reassign}; kafka-server-stop.sh"),
+            Self::Remove(process) if now.consumers().any(|it| it.name == *process) => "consumer.close()".to_owned(),
+            Self::Remove(_) | Self::StopLoad => "producer.close()".to_owned(),
+            Self::Crash(_) => "kill -9 PID".to_owned(),
+            Self::ReplaceDisk(_) => "kill -9 PID, then delete log.dirs and run kafka-storage.sh format".to_owned(),
+            Self::Restart(process) if is_server(process) => "kafka-server-start.sh server.properties".to_owned(),
+            Self::Restart(_) => "start the application again".to_owned(),
+            Self::Pause(_) => "kill -STOP PID, which acts like a long garbage collection pause".to_owned(),
+            Self::Resume(_) => "kill -CONT PID".to_owned(),
+            Self::Cut { peers, .. } => firewall("-A", peers),
+            Self::Heal(process) => firewall("-D", &now.cut_from(process)),
+            Self::SkewClock { seconds, .. } => format!("date --set '{seconds:+} seconds'"),
+            Self::Set(Setting::Acks, value) => format!("acks={value} in the producer's configuration"),
+            Self::Set(Setting::Assignor, value) if value == KIP_848 => {
+                "group.protocol=consumer in the consumer's configuration".into()
+            }
+            Self::Set(Setting::Assignor, value) => {
+                let class = match value.as_str() {
+                    "range" => "Range",
+                    "roundrobin" => "RoundRobin",
+                    _ => "CooperativeSticky",
+                };
+                format!("partition.assignment.strategy=org.apache.kafka.clients.consumer.{class}Assignor")
+            }
+            Self::Set(Setting::ProcessingTime, value) => format!("{value} of work for each record between two calls of poll()"),
+            Self::Set(setting, value) => {
+                let keys: Vec<String> = topic_keys(*setting, value).iter().map(|(key, value)| format!("{key}={value}")).collect();
+                format!("kafka-configs.sh {SERVER} --alter --topic {topic} --add-config {}", keys.join(","))
+            }
+        }
+    }
+}
+
+/// Returns the configuration keys and values for a topic setting.
+pub(crate) fn topic_keys(setting: Setting, value: &str) -> Vec<(&'static str, String)> {
+    // Retention deletes only whole segments, so a short retention needs short segments to have a visible effect.
+    let segment =
+        value.parse::<u64>().ok().filter(|_| setting == Setting::Retention).map(|ms| ("segment.ms", (ms / 2).to_string()));
+    [(setting.name(), value.to_owned())].into_iter().chain(segment).collect()
+}

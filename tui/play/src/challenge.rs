@@ -1,0 +1,163 @@
+//! The challenges, each of which is graded from the run at the cursor.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tribunal::ids::{BrokerId, Offset, ProcessId};
+use tribunal::time::{Duration, Instant};
+use tribunal::trace::view::{GroupView, PartitionView, ProcessState};
+use tribunal_screen::flow::{StepKind, Totals};
+
+use crate::display::Mood;
+use crate::playground::Playground;
+use crate::session::Performed;
+use crate::setting::Setting;
+use crate::situation::{Situation, target_replicas};
+
+/// The number of recent records of each partition whose keys are compared.
+const COMPARED: u64 = 32;
+
+pub(crate) struct Challenge {
+    pub goal: &'static str,
+    pub hint: &'static str,
+    /// What the solution shows about Kafka.
+    lesson: &'static str,
+    is_met: fn(&Playground, &Situation<'_>, &Totals) -> bool,
+}
+
+pub(crate) const CHALLENGES: [Challenge; 6] = [
+    Challenge {
+        goal: "Leave a consumer with nothing to do",
+        hint: "Keep adding consumers to one group.",
+        lesson: "Each partition has one owner in a group, so a group cannot use more consumers than partitions.",
+        is_met: |_, now, _| now.view.groups().any(|group| has_idle_member(now, group)),
+    },
+    Challenge {
+        goal: "Store the same key in two partitions",
+        hint: "Send a few keys, add a partition, wait two seconds for the producer to notice, and send the keys again.",
+        lesson: "Adding partitions moves keys, so the records of one key can be consumed out of order.",
+        is_met: |_, now, _| has_split_key(now),
+    },
+    Challenge {
+        goal: "Make a consumer process a record twice",
+        hint: "Send a record. Crash the consumer after it has processed the record but before it commits, and restart it.",
+        lesson: "A group resumes at its committed offset, so it repeats whatever it processed after the last commit.",
+        is_met: |_, _, totals| totals.repeated > 0,
+    },
+    Challenge {
+        goal: "Stop all writes by crashing one broker",
+        hint: "Set min.insync.replicas to 3, crash a broker, and send a record.",
+        lesson: "If min.insync.replicas equals the replication factor, acks=all cannot tolerate a single failure.",
+        is_met: |_, now, totals| totals.waited >= Duration::from_secs(2) && is_stopped_by_one_crash(now),
+    },
+    Challenge {
+        goal: "Lose an acknowledged record",
+        hint: "Set acks to 1. Cut a leader off from the other brokers, send a record to its partition, and crash that leader.",
+        lesson: "An acknowledgment is only as safe as the replicas that have the record.",
+        is_met: |_, _, totals| totals.lost > 0,
+    },
+    Challenge {
+        goal: "Make the same actions harmless",
+        hint: "After a loss, set acks to all. Then choose \"Replay my actions\" under More, and let the replay run.",
+        lesson: "With acks=all, the producer retries until every in-sync replica has the record. Add min.insync.replicas=2 to require two.",
+        is_met: is_loss_prevented,
+    },
+];
+
+/// A replay of actions that had lost a record.
+#[derive(Clone)]
+pub(crate) struct Replayed {
+    /// The time by which the replay would have revealed the loss.
+    until: Instant,
+    last: Arc<Performed>,
+}
+
+impl Replayed {
+    pub fn new(loss: Instant, last: Arc<Performed>) -> Self {
+        Self { until: loss.max(last.at).plus(Duration::from_secs(3)), last }
+    }
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Progress {
+    /// The challenge that the user has chosen. The other challenges are graded too.
+    pub current: Option<usize>,
+    pub solved: BTreeSet<usize>,
+    pub replayed: Option<Replayed>,
+}
+
+fn has_idle_member(now: &Situation<'_>, group: &GroupView) -> bool {
+    // A crashed consumer stays a member until its session times out, and every member is idle during an eager rebalance.
+    let members = || group.consumers.iter().filter(|it| it.member.is_some() && now.state(it.process) == ProcessState::Up);
+    let is_assigned = |member: &tribunal::trace::view::ConsumerView| member.epoch == group.epoch;
+    let partitions = now.partitions().count();
+    members().all(is_assigned) && members().map(|it| it.owns.len()).sum::<usize>() == partitions && members().count() > partitions
+}
+
+fn has_split_key(now: &Situation<'_>) -> bool {
+    let mut homes = BTreeMap::new();
+    now.partitions().any(|partition| {
+        let recent = partition.leader().into_iter().flat_map(|log| log.cells(Offset(log.end.0.saturating_sub(COMPARED)), log.end));
+        recent.filter_map(|cell| cell.key).any(|key| *homes.entry(key).or_insert(partition.partition) != partition.partition)
+    })
+}
+
+fn is_stopped_by_one_crash(now: &Situation<'_>) -> bool {
+    let troubled: Vec<_> =
+        now.participants().filter(|it| it.state != ProcessState::Up && !matches!(it.process, ProcessId::Client(_))).collect();
+    let [only] = troubled.as_slice() else { return false };
+    let (ProcessId::Broker(crashed), ProcessState::Down(_)) = (only.process, only.state) else { return false };
+    // Every other replica must be in sync, or the crash is not the only cause.
+    let is_otherwise_healthy = |partition: &PartitionView| {
+        target_replicas(partition).into_iter().all(|broker: BrokerId| partition.is_in_sync(broker) != (broker == crashed))
+    };
+    let needs_isr = now.setting(Setting::Acks) == "all";
+    let is_stopped = |partition: &PartitionView| partition.authority().is_none() || (needs_isr && !now.is_writable(partition));
+    now.participants().all(|it| now.view.cut_from(it.process).is_empty())
+        && now.partitions().all(|partition| is_stopped(partition) && is_otherwise_healthy(partition))
+}
+
+fn is_loss_prevented(playground: &Playground, now: &Situation<'_>, totals: &Totals) -> bool {
+    let (Some(Replayed { until, last }), Some(session)) = (&playground.progress.replayed, playground.session()) else {
+        return false;
+    };
+    // The user must not have changed the replay before its end. With another value of acks, nothing would guarantee the result.
+    let is_intact = session.actions_until(*until).last().is_some_and(|actual| Arc::ptr_eq(actual, last));
+    let is_safe = last.plan.client_settings.get(&Setting::Acks).is_some_and(|acks| acks == "all");
+    // Stopping all writes loses nothing either, but it is not harmless.
+    let is_working = totals.acknowledged > 0 && now.partitions().all(|partition| now.is_writable(partition));
+    is_intact && is_safe && is_working && now.now >= *until && totals.lost == 0
+}
+
+impl Playground {
+    /// Returns the time at which the run has first revealed a loss, if that was before the cursor.
+    pub(crate) fn loss_time(&self) -> Option<Instant> {
+        let step = self.past_steps().filter(|(step, _)| step.kind == StepKind::Loss).last();
+        (self.flow().totals(&self.cursor.view).lost > 0).then(|| step.map_or(self.cursor.now, |(step, _)| step.at))
+    }
+
+    /// Shows the goal and the hint of a challenge, or its lesson if it is already solved.
+    pub(crate) fn choose_challenge(&mut self, index: usize) {
+        let Some(challenge) = CHALLENGES.get(index) else { return };
+        if self.progress.solved.contains(&index) {
+            self.notify(Mood::Good, format!("You have solved this challenge. {}", challenge.lesson));
+        } else {
+            self.progress.current = Some(index);
+        }
+    }
+
+    /// Notes the challenges that the run at the cursor solves.
+    pub(crate) fn grade(&mut self) {
+        if !self.has_challenges {
+            return;
+        }
+        let (now, totals) = (self.situation(), self.flow().totals(&self.cursor.view));
+        let is_new = |(index, it): &(usize, &Challenge)| !self.progress.solved.contains(index) && (it.is_met)(self, &now, &totals);
+        if let Some((index, challenge)) = CHALLENGES.iter().enumerate().find(is_new) {
+            self.progress.solved.insert(index);
+            self.progress.current = self.progress.current.filter(|current| *current != index);
+            let count = format!("{} of {}", self.progress.solved.len(), CHALLENGES.len());
+            self.notify(Mood::Good, format!("Challenge solved ({count}): {}. {}", challenge.goal, challenge.lesson));
+        }
+    }
+}

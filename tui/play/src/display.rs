@@ -1,0 +1,226 @@
+//! Everything that a front end shows, as plain data.
+
+use serde::Serialize;
+use tribunal::check::{CheckResult, Status};
+use tribunal::event::{counted, is_internal};
+use tribunal::ids::{ProcessId, TopicPartition};
+use tribunal::scenario::Layer;
+use tribunal::trace::view::{PartitionView, ProcessState};
+use tribunal_screen::flow::{FlowFrame, FlowOptions, StepKind};
+
+use crate::challenge::CHALLENGES;
+use crate::menu::{Menu, MenuId};
+use crate::playground::{Playground, Source};
+use crate::session::Session;
+
+/// The number of recent captions that are shown.
+const CAPTIONS: usize = 4;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Mood {
+    Plain,
+    Good,
+    Bad,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Caption {
+    /// The simulated time, such as `1.284s`.
+    pub at: String,
+    pub text: String,
+    pub mood: Mood,
+}
+
+/// An action or a loss on the timeline.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct TimelineSign {
+    pub ms: u64,
+    pub label: String,
+    pub mood: Mood,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Display {
+    pub title: String,
+    /// The state of playback, such as `paused` or `playing 1×`.
+    pub playback: String,
+    pub is_playing: bool,
+    /// Whether the front end must report the passing of time.
+    pub needs_time: bool,
+    /// The counts of records and checks.
+    pub totals: Vec<(String, Mood)>,
+    /// The recent captions, starting with the latest.
+    pub captions: Vec<Caption>,
+    /// The latest action and its equivalent on a real cluster.
+    pub action: Option<(String, String)>,
+    pub notice: Option<(Mood, String)>,
+    /// The goal and the hint of the chosen challenge.
+    pub challenge: Option<(&'static str, &'static str)>,
+    /// The paragraphs of the explanation, if it is open.
+    pub why: Vec<String>,
+    pub menu: Option<Menu>,
+    /// The producer for which the user is entering a key.
+    pub asks_key: Option<String>,
+    /// The start of the timeline, the cursor and the end of the timeline, in milliseconds.
+    pub times: [u64; 3],
+    pub signs: Vec<TimelineSign>,
+    pub can_undo: bool,
+    pub has_unsaved_actions: bool,
+}
+
+impl Playground {
+    /// Returns the checks that the run has violated up to the cursor.
+    pub(crate) fn violations(&self) -> impl Iterator<Item = &CheckResult> {
+        let is_violated =
+            |check: &&CheckResult| check.status == Status::Violated && check.step.is_some_and(|at| at <= self.cursor.step);
+        self.session().into_iter().flat_map(Session::results).filter(is_violated)
+    }
+
+    fn totals(&self) -> Vec<(String, Mood)> {
+        let totals = self.flow().totals(&self.cursor.view);
+        let problems = [
+            (totals.lost, "lost"),
+            (totals.duplicates, "duplicated"),
+            (totals.repeated, "processed twice"),
+            (totals.skipped, "skipped"),
+            (totals.failed, "failed"),
+        ];
+        let problems =
+            problems.into_iter().filter(|(count, _)| *count > 0).map(|(count, word)| (format!("{count} {word}"), Mood::Bad));
+        let checks = self.session().and_then(|_| match self.violations().count() {
+            // If every replica's disk is erased, a record is lost although no guarantee applies. That must not look like a pass.
+            0 if totals.lost > 0 => None,
+            0 => Some(("no check violated".to_owned(), Mood::Good)),
+            count => Some((format!("{} violated", counted(count, "check")), Mood::Bad)),
+        });
+        [(format!("{} acknowledged", totals.acknowledged), Mood::Plain)].into_iter().chain(problems).chain(checks).collect()
+    }
+
+    fn captions(&self) -> Vec<Caption> {
+        let steps = self.past_steps().take(CAPTIONS * CAPTIONS).map(|(step, text)| {
+            let is_bad = step.kind == StepKind::Loss || step.is_duplicate();
+            (step.at, text.to_owned(), if is_bad { Mood::Bad } else { Mood::Plain })
+        });
+        let actions =
+            self.session().into_iter().flat_map(|session| session.actions_until(self.cursor.now).iter().rev().take(CAPTIONS));
+        let remarks = actions.filter(|it| !it.remark.is_empty()).map(|it| (it.at, it.remark.clone(), Mood::Plain));
+        let mut all: Vec<_> = steps.chain(remarks).collect();
+        all.sort_by_key(|(at, ..)| std::cmp::Reverse(*at));
+        // A producer that retries would fill the list with one sentence.
+        all.dedup_by(|(_, earlier, _), (_, later, _)| earlier == later);
+        if all.is_empty() {
+            let text = match &self.source {
+                Source::Simulated(_) => "The cluster is running. Send a record, add a consumer or crash a broker.".to_owned(),
+                Source::Served(served) => format!("Connect a client with bootstrap.servers={}", served.address()),
+            };
+            all.push((self.start(), text, Mood::Plain));
+        }
+        all.into_iter().take(CAPTIONS).map(|(at, text, mood)| Caption { at: at.to_string(), text, mood }).collect()
+    }
+
+    fn signs(&self) -> Vec<TimelineSign> {
+        let actions = self.session().into_iter().flat_map(Session::actions);
+        let actions = actions.map(|it| TimelineSign { ms: it.at.0 / 1_000, label: it.action.label(), mood: Mood::Plain });
+        let losses = self.flow().steps().filter(|(step, _)| step.kind == StepKind::Loss && step.at <= self.end());
+        actions
+            .chain(losses.map(|(step, text)| TimelineSign { ms: step.at.0 / 1_000, label: text.to_owned(), mood: Mood::Bad }))
+            .collect()
+    }
+
+    #[must_use]
+    pub fn display(&self) -> Display {
+        let playback = match (&self.source, self.slowdown()) {
+            _ if !self.is_running() => "paused".to_owned(),
+            (Source::Served(_), _) => "live".to_owned(),
+            (_, Some(reason)) => format!("slowed for {reason}"),
+            (_, None) => format!("playing {}", self.cursor.speed()),
+        };
+        let title = match &self.source {
+            Source::Served(served) => served.address().split(',').next().unwrap_or_default().to_owned(),
+            Source::Simulated(_) if self.origin.is_empty() || self.origin == "playground" => "Playground".to_owned(),
+            Source::Simulated(_) => format!("Playground: {}", self.origin),
+        };
+        let last = self.session().and_then(|session| session.actions_until(self.cursor.now).last());
+        Display {
+            title,
+            playback,
+            is_playing: self.cursor.is_playing && !self.shows_why,
+            needs_time: self.is_running() || self.session().is_none(),
+            totals: self.totals(),
+            captions: self.captions(),
+            action: last.map(|last| (last.action.label(), last.equivalent.clone())),
+            notice: self.notice.clone(),
+            challenge: self.progress.current.and_then(|index| CHALLENGES.get(index)).map(|it| (it.goal, it.hint)),
+            why: if self.shows_why { self.why() } else { Vec::new() },
+            menu: self.menu.as_ref().and_then(|id| self.menu(id)),
+            asks_key: self.asks_key.clone(),
+            times: [self.start(), self.cursor.now, self.end()].map(|time| time.0 / 1_000),
+            signs: self.signs(),
+            can_undo: self.can_undo(),
+            has_unsaved_actions: self.has_unsaved_actions(),
+        }
+    }
+
+    fn shown_partitions(&self) -> impl Iterator<Item = &PartitionView> {
+        let is_shown = |it: &&PartitionView| it.committed.is_some() && !is_internal(&self.flow().names().topic(it.partition.topic));
+        self.cursor.view.partitions().filter(|it| it.partition != TopicPartition::METADATA).filter(is_shown)
+    }
+
+    pub(crate) fn select(&mut self, is_next: bool) {
+        let count = self.shown_partitions().count().max(1);
+        self.selected = Some(self.selected.map_or(0, |index| (index + if is_next { 1 } else { count - 1 }) % count));
+    }
+
+    /// Returns the first partition with a replica that is down or cut off, or whose ISR has shrunk.
+    fn troubled_partition(&self) -> Option<TopicPartition> {
+        let view = &self.cursor.view;
+        let is_broken = |process: ProcessId| {
+            let is_cut = view.cut_from(process).iter().any(|peer| !matches!(peer, ProcessId::Client(_)));
+            is_cut || view.process(process).is_some_and(|known| known.state != ProcessState::Up)
+        };
+        let severity = |partition: &&PartitionView| {
+            let replicas = || partition.committed.iter().flat_map(|facts| &facts.replicas).copied();
+            let has_loss = self.flow().has_loss(partition.partition, view);
+            let is_leader_broken = partition.leader_id().is_none_or(|leader| is_broken(ProcessId::Broker(leader)));
+            let is_behind = replicas().any(|broker| is_broken(ProcessId::Broker(broker)) || !partition.is_in_sync(broker));
+            let followers_cut = partition.leader_id().map_or(0, |leader| view.cut_from(ProcessId::Broker(leader)).len());
+            (is_behind || is_leader_broken).then_some((
+                has_loss,
+                is_leader_broken,
+                followers_cut,
+                std::cmp::Reverse(partition.partition),
+            ))
+        };
+        self.shown_partitions().filter_map(|partition| severity(&partition)).max().map(|(.., partition)| partition.0)
+    }
+
+    pub(crate) fn has_replicas(&self) -> bool {
+        self.shows_replicas.unwrap_or_else(|| self.troubled_partition().is_some())
+    }
+
+    /// Returns the diagram for a grid of the given size, and how far its records have traveled in thousandths of their way.
+    #[must_use]
+    pub fn diagram(&self, (columns, rows): (i32, i32)) -> (FlowFrame, Option<i64>) {
+        let selected = self.selected.and_then(|index| self.shown_partitions().nth(index)).map(|it| it.partition);
+        let options = FlowOptions {
+            columns,
+            rows,
+            selected: selected.or_else(|| self.troubled_partition()),
+            toggled: self.has_replicas().then_some(Layer::Replicas).into_iter().collect(),
+            hidden: self.situation().hidden(),
+            ..FlowOptions::default()
+        };
+        (self.flow().frame(&self.cursor.view, self.cursor.step, &options), self.cursor.flight())
+    }
+
+    /// Returns the name and the menu of a process in the diagram, unless the user has removed the process.
+    #[must_use]
+    pub fn menu_of(&self, process: ProcessId) -> Option<(String, MenuId)> {
+        let name = self.situation().participants().find(|participant| participant.process == process)?.name;
+        Some((name.clone(), MenuId::Process(name)))
+    }
+}

@@ -1,0 +1,247 @@
+//! The edits that add, remove and replace producers and consumers.
+
+use toml::{Table, Value, toml};
+use tribunal::event::keys::one_line;
+use tribunal::ids::ProcessId;
+use tribunal::time::{Duration, Instant};
+use tribunal::trace::narration::listed;
+use tribunal::trace::view::ProcessState;
+
+use super::{Editor, Outcome, within};
+use crate::plan::{Instance, LOAD, push, time};
+use crate::setting::{KIP_848, Setting};
+
+const PRODUCERS_MAX: usize = 3;
+const GROUPS_MAX: usize = 3;
+const MEMBERS_MAX: usize = 8;
+/// The maximum number of characters in a key.
+const KEY_MAX: usize = 20;
+/// The number of distinct keys in the steady load.
+const LOAD_KEYS: i64 = 8;
+/// The time that a consumer is given to leave its group before its replacement starts.
+const CLOSING_TIME: Duration = Duration::from_millis(200);
+/// The keys that a new client does not take over from the client that it is modeled on.
+const INDIVIDUAL: [&str; 9] = ["number", "start", "start-every", "count", "stop", "do", "send", "load", "instance"];
+
+/// Returns a table within a table, and creates it if necessary.
+fn within_table<'t>(table: &'t mut Table, key: &str) -> Option<&'t mut Table> {
+    table.entry(key).or_insert_with(|| Table::new().into()).as_table_mut()
+}
+
+/// Writes a setting into a client's table.
+fn configure(table: &mut Table, setting: Setting, value: &str) {
+    let is_processing = setting == Setting::ProcessingTime;
+    let Some(keys) = within_table(table, if is_processing { "processing" } else { "config" }) else { return };
+    let key = match setting {
+        Setting::ProcessingTime => "per-record",
+        Setting::Assignor => {
+            keys.retain(|key, _| !["group.protocol", "partition.assignment.strategy", "group.remote.assignor"].contains(&key));
+            if value == KIP_848 {
+                // With the consumer protocol, the broker determines both of these times.
+                keys.retain(|key, _| !["session.timeout.ms", "heartbeat.interval.ms"].contains(&key));
+                keys.insert("group.protocol".to_owned(), "consumer".into());
+                return;
+            }
+            "partition.assignment.strategy"
+        }
+        other => other.name(),
+    };
+    keys.insert(key.to_owned(), value.into());
+}
+
+impl Editor<'_> {
+    fn instances(&self, is_meant: impl Fn(&Instance) -> bool) -> Vec<Instance> {
+        let is_open = |it: &&Instance| self.now.state(it.process) != ProcessState::Stopped;
+        self.plan.current(self.at).filter(is_open).filter(|it| is_meant(it)).cloned().collect()
+    }
+
+    /// Returns the keys of an instance that another client can share.
+    fn shared_keys(&self, instance: &Instance) -> Table {
+        let table = self.plan.tables(instance.list).find(|table| table.get("id").and_then(Value::as_str) == Some(&instance.table));
+        table
+            .into_iter()
+            .flatten()
+            .filter(|(key, _)| !INDIVIDUAL.contains(&key.as_str()))
+            .map(|(k, v)| (k.clone(), v.clone()))
+            .collect()
+    }
+
+    fn is_taken(&self, id: &str) -> bool {
+        self.plan.instances.iter().any(|it| it.id == id || it.table == id)
+            || self.plan.scenario.services.iter().any(|it| it.setup.name == id)
+    }
+
+    fn next_name(&self, letter: char) -> String {
+        (1..).map(|number: u32| format!("{letter}{number}")).find(|name| !self.is_taken(name)).unwrap_or_default()
+    }
+
+    /// Adds an instance with the displayed name `name`.
+    fn start(&mut self, (list, name): (&'static str, &str), mut table: Table, group: Option<String>, start: Instant) {
+        let versions = (2..).map(|version: u32| format!("{name}-v{version}"));
+        let id = std::iter::once(name.to_owned()).chain(versions).find(|id| !self.is_taken(id)).unwrap_or_default();
+        // An explicit number leaves the IDs of the existing clients unchanged. The admin client has a number too.
+        let number = u16::try_from(self.plan.instances.len() + self.plan.scenario.services.len() + 2).unwrap_or(u16::MAX);
+        let keys = [("id", id.as_str().into()), ("number", i64::from(number).into()), ("start", time(start))];
+        table.extend(keys.map(|(key, value)| (key.to_owned(), value)));
+        push(&mut self.plan.values, list, table);
+        let (name, process) = (name.to_owned(), ProcessId::Client(number));
+        self.plan.instances.push(Instance { name, table: id.clone(), id, process, list, group, start, retired: None });
+    }
+
+    pub(super) fn send(&mut self, producer: &str, key: &str) -> Outcome {
+        if key.is_empty() || key.chars().count() > KEY_MAX || one_line(key) != key {
+            return Err(format!("A key in the playground has 1 to {KEY_MAX} printable characters."));
+        }
+        let producer = self.find(producer)?;
+        let value = format!("record {}", self.plan.scenario.producers.iter().map(|it| it.sends.len()).sum::<usize>() + 1);
+        let at = time(self.at);
+        if let Some(table) = self.plan.table_mut("producers", &producer.id) {
+            push(table, "send", toml! { at = at key = key value = value });
+        }
+        Ok(String::new())
+    }
+
+    /// Returns the keys for a new producer, which has the configuration of the latest producer.
+    fn new_producer(&self) -> Table {
+        let latest = self.plan.instances.iter().rfind(|instance| instance.list == "producers");
+        let mut table = latest.map(|latest| self.shared_keys(latest)).unwrap_or_default();
+        table.remove("transactions");
+        within_table(&mut table, "config").into_iter().for_each(|config| _ = config.remove("transactional.id"));
+        table.insert("topic".to_owned(), self.plan.topic.as_str().into());
+        configure(&mut table, Setting::Acks, &self.now.setting(Setting::Acks));
+        table
+    }
+
+    pub(super) fn add_producer(&mut self) -> Outcome {
+        within(
+            self.instances(|it| it.list == "producers" && it.name != LOAD).len(),
+            PRODUCERS_MAX,
+            "producers and the steady load",
+        )?;
+        let name = self.next_name('p');
+        self.start(("producers", &name), self.new_producer(), None, self.at);
+        Ok(format!("To send a record from {name}, open its menu."))
+    }
+
+    pub(super) fn start_load(&mut self, rate: u32) {
+        self.stop_loads(|instance| instance.name == LOAD);
+        let (mut table, from) = (self.new_producer(), time(self.at));
+        let mut load = toml! { from = from rate = rate keys = LOAD_KEYS };
+        load.extend(self.plan.load_end().map(|end| ("until".to_owned(), time(end))));
+        table.insert("load".to_owned(), load.into());
+        self.start(("producers", LOAD), table, None, self.at);
+    }
+
+    pub(super) fn stop_loads(&mut self, is_meant: impl Fn(&Instance) -> bool) {
+        for instance in self.instances(|it| it.list == "producers" && is_meant(it)) {
+            self.take_load(&instance);
+            if instance.name == LOAD {
+                self.retire(&instance, self.at);
+            }
+        }
+    }
+
+    /// Ends a producer's load, and returns the part that it has yet to send.
+    fn take_load(&mut self, producer: &Instance) -> Option<Table> {
+        let (_, load) = self.plan.loads().find(|(id, load)| *id == producer.id && load.until > self.at)?;
+        let table = self.plan.table_mut("producers", &producer.id)?;
+        let mut rest = table.get("load")?.as_table()?.clone();
+        if load.from >= self.at {
+            table.remove("load");
+        } else {
+            self.plan.change_load(&producer.id, "until", self.at);
+            rest.insert("from".to_owned(), time(self.at));
+        }
+        Some(rest)
+    }
+
+    /// Removes and returns the records that a producer has yet to send.
+    fn take_sends(&mut self, producer: &Instance) -> Vec<Value> {
+        let spec = self.plan.scenario.producers.iter().find(|it| it.setup.name == producer.id);
+        let is_later: Vec<bool> = spec.iter().flat_map(|spec| &spec.sends).map(|(at, _)| *at >= self.at).collect();
+        let sends = self.plan.table_mut("producers", &producer.id).and_then(|table| table.get_mut("send")?.as_array_mut());
+        let mut is_later = is_later.into_iter();
+        sends.map(|sends| sends.extract_if(.., |_| is_later.next().unwrap_or(false)).collect()).unwrap_or_default()
+    }
+
+    fn retire(&mut self, instance: &Instance, at: Instant) {
+        self.plan.instances.iter_mut().filter(|known| known.id == instance.id).for_each(|known| known.retired = Some(at));
+    }
+
+    pub(super) fn add_group(&mut self) -> Outcome {
+        within(self.now.groups().len(), GROUPS_MAX, "consumer groups")?;
+        self.add_consumer(&self.now.next_group())
+    }
+
+    pub(super) fn add_consumer(&mut self, group: &str) -> Outcome {
+        let members = self.instances(|it| it.group.as_deref() == Some(group));
+        within(members.len(), MEMBERS_MAX, "members of a group")?;
+        let model = members.last().or_else(|| self.plan.instances.iter().rfind(|it| it.group.is_some()));
+        let mut table = model.map(|model| self.shared_keys(model)).unwrap_or_default();
+        if let Some(config) = within_table(&mut table, "config") {
+            config.retain(|key, _| !["group.id", "group.instance.id"].contains(&key));
+            config.entry("auto.offset.reset").or_insert_with(|| "earliest".into());
+        }
+        if members.is_empty() {
+            table.retain(|key, _| ["config", "user"].contains(&key));
+            table.insert("topics".to_owned(), vec![self.plan.topic.as_str()].into());
+            [Setting::Assignor, Setting::ProcessingTime]
+                .into_iter()
+                .for_each(|it| configure(&mut table, it, &self.now.setting(it)));
+        }
+        table.insert("group".to_owned(), group.into());
+        self.start(("consumers", &self.next_name('c')), table, Some(group.to_owned()), self.at);
+        Ok(String::new())
+    }
+
+    pub(super) fn remove_clients(&mut self, is_meant: impl Fn(&Instance) -> bool) {
+        for instance in self.instances(is_meant) {
+            self.take_load(&instance);
+            self.take_sends(&instance);
+            self.close(&instance);
+        }
+    }
+
+    /// Retires an instance. A simulated producer has no shutdown, so it only completes its pending sends, as `close()` does.
+    fn close(&mut self, instance: &Instance) {
+        self.retire(instance, self.at);
+        match self.now.state(instance.process) {
+            _ if instance.list == "producers" => {}
+            ProcessState::Up => self.fault(self.at, "shutdown", instance.id.as_str()),
+            ProcessState::Paused => self.fault(self.at, "crash", instance.id.as_str()),
+            ProcessState::NotStarted => self.fault(self.at.max(Instant(instance.start.0 + 1)), "shutdown", instance.id.as_str()),
+            _ => {}
+        }
+    }
+
+    /// Replaces the clients that a setting applies to, and returns a remark about them.
+    pub(super) fn set_for_clients(&mut self, setting: Setting, value: &str) -> String {
+        self.plan.client_settings.insert(setting, value.to_owned());
+        let mut names = Vec::new();
+        for old in self.instances(|it| if setting == Setting::Acks { it.list == "producers" } else { it.group.is_some() }) {
+            // An instance that has not started has not read its settings yet.
+            if old.start >= self.at {
+                let own = self.plan.table_mut(old.list, &old.id);
+                own.into_iter().for_each(|table| configure(table, setting, value));
+                continue;
+            }
+            let mut table = self.shared_keys(&old);
+            configure(&mut table, setting, value);
+            table.extend(self.take_load(&old).map(|load| ("load".to_owned(), load.into())));
+            table.extend(Some(self.take_sends(&old)).filter(|it| !it.is_empty()).map(|sends| ("send".to_owned(), sends.into())));
+            self.close(&old);
+            let consumer = self.plan.scenario.consumers.iter().find(|it| it.setup.name == old.id);
+            let delay = consumer.map_or(Duration::ZERO, |it| CLOSING_TIME.plus(it.setup.application.per_record));
+            self.start((old.list, &old.name), table, old.group.clone(), self.at.plus(delay));
+            names.push(old.name);
+        }
+        match names.len() {
+            0 => String::new(),
+            count => format!(
+                "A client reads its settings at startup, so {} {}.",
+                listed(&names),
+                if count == 1 { "restarts" } else { "restart" }
+            ),
+        }
+    }
+}

@@ -1,0 +1,263 @@
+//! The scenario that results from the actions so far.
+//!
+//! A Kafka client reads its settings when it starts, and a client in a scenario has one set of settings. A change of settings
+//! therefore replaces a client with a new *instance*. The instances of `c1` are called `c1`, `c1-v2` and so on in the scenario, but
+//! the playground displays all of them as `c1`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use toml::{Table, Value};
+use tribunal::config::{GroupProtocol, Value as _};
+use tribunal::event::Acks;
+use tribunal::ids::{BrokerSet, ProcessId};
+use tribunal::scenario::{FaultAction, Load, Scenario, ScenarioError, When};
+use tribunal::time::{Duration, Instant};
+
+use crate::setting::{KIP_848, Setting};
+
+/// The simulated time at which a session ends.
+pub(crate) const TIME_MAX: Instant = Instant(2 * 3_600_000_000);
+/// The number of brokers up to which the user can add brokers.
+pub(crate) const BROKERS_MAX: u16 = 6;
+/// The name of the producer that generates the steady load.
+pub(crate) const LOAD: &str = "load";
+/// The limits for a scenario from which a session starts.
+const RATE_MAX: u64 = 1_000;
+const RECORDS_MAX: u64 = 200_000;
+const PARTITIONS_MAX: u32 = 200;
+/// The keys that describe or evaluate the original run, and that are therefore wrong after any action.
+const DROPPED: [&str; 8] = ["kind", "story", "fixed-by", "sources", "expect", "rules", "guide", "lesson"];
+
+#[derive(Clone, Debug)]
+pub(crate) struct Instance {
+    /// The displayed name, and the name in the scenario.
+    pub name: String,
+    pub id: String,
+    pub process: ProcessId,
+    /// The list that defines the instance, and the ID of its table in that list.
+    pub list: &'static str,
+    pub table: String,
+    pub group: Option<String>,
+    pub start: Instant,
+    /// The time at which the user removed or replaced the instance.
+    pub retired: Option<Instant>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Plan {
+    /// The scenario's keys, apart from its duration and its spare brokers.
+    pub values: Table,
+    /// The scenario that the session runs, with its `[[vary]]` settings selected.
+    pub scenario: Arc<Scenario>,
+    pub seed: u64,
+    /// The topic that the actions apply to.
+    pub topic: String,
+    pub instances: Vec<Instance>,
+    /// The values of the settings that clients read when they start.
+    pub client_settings: BTreeMap<Setting, String>,
+    /// The partition count that the user has requested, which the controller may not have committed yet.
+    pub partitions: usize,
+    pub removed_brokers: BrokerSet,
+    /// The number of spare brokers that a saved scenario needs, and the number that the session has.
+    pub used_spares: u16,
+    spares: u16,
+    /// The duration of the scenario from which the session started.
+    duration: Duration,
+}
+
+/// Formats a time for a scenario.
+pub(crate) fn time(at: Instant) -> Value {
+    let fraction = format!(".{:06}", at.0 % 1_000_000);
+    format!("{}{}s", at.0 / 1_000_000, fraction.trim_end_matches('0').trim_end_matches('.')).into()
+}
+
+pub(crate) fn reason(error: &ScenarioError) -> String {
+    error.help.as_ref().map_or_else(|| error.message.clone(), |help| format!("{} ({help})", error.message))
+}
+
+impl Plan {
+    /// Creates the plan without any action. Returns an error if the playground cannot run the scenario.
+    pub fn of(original: &Scenario, seed: u64) -> Result<Self, String> {
+        let scenario = original.drawn(seed).into_owned();
+        check(&scenario)?;
+        let topic =
+            scenario.producers.iter().map(|producer| &producer.setup.topic).chain(scenario.topics.iter().map(|it| &it.name));
+        let topic = topic.into_iter().find(|name| scenario.topics.iter().any(|topic| topic.name == **name)).cloned();
+        let mut values = original.to_values().map_err(|error| reason(&error))?;
+        values.retain(|key, _| !DROPPED.contains(&key));
+        values.insert("name".to_owned(), "playground".into());
+        let cluster = &scenario.cluster;
+        let used_spares = cluster.brokers - cluster.initial_brokers();
+        // A spare broker would need a rack or a region, and a rolling restart would start it.
+        let is_fixed = !cluster.racks.is_empty()
+            || !scenario.geography.regions.is_empty()
+            || scenario.faults.iter().any(|fault| matches!(fault.action, FaultAction::RollingRestart { .. }));
+        let mut plan = Self {
+            values,
+            seed,
+            topic: topic.ok_or("the playground needs a scenario with a topic in [[topics]]")?,
+            instances: instances(&scenario),
+            client_settings: client_settings(&scenario),
+            partitions: 0,
+            removed_brokers: BrokerSet::EMPTY,
+            used_spares,
+            spares: used_spares + if is_fixed { 0 } else { BROKERS_MAX.saturating_sub(cluster.brokers) },
+            duration: scenario.duration,
+            scenario: Arc::new(scenario),
+        };
+        // A load ends with its scenario by default, and the session is longer than the scenario.
+        for (id, load) in plan.loads().collect::<Vec<_>>() {
+            plan.change_load(&id, "until", load.until);
+        }
+        plan.rebuild()?;
+        Ok(plan)
+    }
+
+    /// Reads the scenario again after a change of the values.
+    pub fn rebuild(&mut self) -> Result<(), String> {
+        let end = TIME_MAX.plus(Duration::from_secs(60));
+        self.scenario = Arc::new(self.read(end, self.spares)?.drawn(self.seed).into_owned());
+        Ok(())
+    }
+
+    /// Returns the scenario for a file, which runs at least until `end`.
+    pub fn saved(&self, end: Instant) -> Result<Scenario, String> {
+        self.read(end, self.used_spares)
+    }
+
+    fn read(&self, end: Instant, spares: u16) -> Result<Scenario, String> {
+        let mut values = self.values.clone();
+        values.insert("duration".to_owned(), time(end.max(Instant::ZERO.plus(self.duration))));
+        if let Some(cluster) = values.get_mut("cluster").and_then(Value::as_table_mut).filter(|_| spares > 0) {
+            cluster.insert("spare-brokers".to_owned(), i64::from(spares).into());
+        }
+        Scenario::from_values(&values, self.seed, "playground.toml").map_err(|error| reason(&error))
+    }
+
+    /// Returns the time at which a new load must end to stay within the limits of a scenario, unless the scenario ends first.
+    pub fn load_end(&self) -> Option<Instant> {
+        Some(TIME_MAX).filter(|end| self.duration.0 > end.0)
+    }
+
+    /// Returns the time from which the run is shown. Everything earlier is the setup of the cluster.
+    pub fn opening(&self) -> Instant {
+        let sends = self.scenario.producers.iter().flat_map(|producer| &producer.sends).map(|(at, _)| *at);
+        let faults = self.scenario.faults.iter().filter_map(|fault| if let When::At(at) = fault.when { Some(at) } else { None });
+        let first = sends.chain(faults).fold(Instant(1_050_000), Instant::min);
+        Instant(first.0.saturating_sub(50_000).max(1_000))
+    }
+
+    /// Returns the displayed name of each instance that has a different name in the scenario.
+    pub fn aliases(&self) -> BTreeMap<String, String> {
+        self.instances.iter().filter(|it| it.id != it.name).map(|it| (it.id.clone(), it.name.clone())).collect()
+    }
+
+    /// Returns the instances that the user has neither removed nor replaced by the time `now`.
+    pub fn current(&self, now: Instant) -> impl DoubleEndedIterator<Item = &Instance> + Clone {
+        self.instances.iter().filter(move |instance| instance.retired.is_none_or(|retired| retired > now))
+    }
+
+    /// Returns the ID and the load of each producer that has a load.
+    pub fn loads(&self) -> impl Iterator<Item = (String, Load)> {
+        self.scenario.producers.iter().filter_map(|producer| Some((producer.setup.name.clone(), producer.load?)))
+    }
+
+    pub fn tables(&self, list: &str) -> impl DoubleEndedIterator<Item = &Table> {
+        self.values.get(list).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_table)
+    }
+
+    pub fn tables_mut(&mut self, list: &str) -> impl Iterator<Item = &mut Table> {
+        self.values.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten().filter_map(Value::as_table_mut)
+    }
+
+    pub fn table_mut(&mut self, list: &str, id: &str) -> Option<&mut Table> {
+        self.tables_mut(list).find(|table| table.get("id").and_then(Value::as_str) == Some(id))
+    }
+
+    /// Sets `from` or `until` in a producer's load.
+    pub fn change_load(&mut self, id: &str, key: &str, at: Instant) {
+        let load = self.table_mut("producers", id).and_then(|table| table.get_mut("load")?.as_table_mut());
+        load.into_iter().for_each(|load| _ = load.insert(key.to_owned(), time(at)));
+    }
+}
+
+/// Appends a table to a list such as `[[faults]]`.
+pub(crate) fn push(parent: &mut Table, list: &str, table: Table) {
+    parent.entry(list).or_insert_with(|| Value::Array(Vec::new())).as_array_mut().into_iter().zip([table]).for_each(
+        |(list, table)| {
+            list.push(table.into());
+        },
+    );
+}
+
+fn check(scenario: &Scenario) -> Result<(), String> {
+    let loads = || scenario.producers.iter().filter_map(|producer| producer.load);
+    let rate: u64 = loads().map(|load| u64::from(load.rate)).sum();
+    let records: u64 = loads().map(|load| u64::from(load.rate) * load.until.since(load.from).as_millis() / 1_000).sum();
+    let partitions: u32 = scenario.topics.iter().map(|topic| topic.partitions).sum();
+    let is_placeholder = |it: &tribunal::scenario::ConsumerSpec| {
+        it.setup.config.group_id.is_none() && it.setup.assign.is_empty() && it.commands.is_empty()
+    };
+    Err(match () {
+        () if scenario.chaos.is_some() => {
+            "the playground cannot run [chaos], because a new client would change the earlier random faults; `tribunal shrink` \
+             turns the random faults of a failing run into scripted ones"
+                .to_owned()
+        }
+        () if scenario.consumers.iter().any(is_placeholder) => {
+            "the playground cannot continue a session with external clients; use `tribunal serve --watch`".to_owned()
+        }
+        () if rate > RATE_MAX => format!("the scenario sends {rate} records per second, but the playground's limit is {RATE_MAX}"),
+        () if records > RECORDS_MAX => format!("the scenario sends {records} records, but the playground's limit is {RECORDS_MAX}"),
+        () if partitions > PARTITIONS_MAX => {
+            format!("the scenario has {partitions} partitions, but the playground's limit is {PARTITIONS_MAX}")
+        }
+        () => return Ok(()),
+    })
+}
+
+/// Lists a scenario's clients. If the scenario is a saved session, its instances get their displayed names back.
+fn instances(scenario: &Scenario) -> Vec<Instance> {
+    let instance = |id: &String, process, list, start| {
+        let (name, table) = (id.clone(), id.clone());
+        Instance { name, id: id.clone(), process, list, table, group: None, start, retired: None }
+    };
+    let producers = scenario.producers.iter().map(|it| Instance {
+        retired: it.load.map(|load| load.until).filter(|_| it.setup.name.split("-v").next() == Some(LOAD)),
+        ..instance(&it.setup.name, it.setup.process, "producers", it.start)
+    });
+    let consumers = scenario.consumers.iter().map(|it| Instance {
+        table: it.crew.clone().unwrap_or_else(|| it.setup.name.clone()),
+        group: it.setup.config.group_id.as_deref().cloned(),
+        ..instance(&it.setup.name, it.setup.process, "consumers", it.start)
+    });
+    let mut all: Vec<Instance> = Vec::new();
+    for mut instance in producers.chain(consumers) {
+        let name = instance.id.rsplit_once("-v").filter(|(_, version)| version.parse::<u16>().is_ok()).map(|(name, _)| name);
+        let is_predecessor = |known: &&mut Instance| Some(known.name.as_str()) == name && known.start < instance.start;
+        if let Some(earlier) = all.iter_mut().rev().find(is_predecessor) {
+            earlier.retired.get_or_insert(instance.start);
+            instance.name.clone_from(&earlier.name);
+        }
+        all.push(instance);
+    }
+    all
+}
+
+/// Returns the settings of the scenario's last producer and last group member.
+fn client_settings(scenario: &Scenario) -> BTreeMap<Setting, String> {
+    let acks = match scenario.producers.last().map(|producer| producer.setup.config.acks) {
+        Some(Acks::None) => "0",
+        Some(Acks::Leader) => "1",
+        Some(Acks::All) | None => "all",
+    };
+    let member = scenario.consumers.iter().map(|consumer| &consumer.setup).rfind(|setup| setup.config.group_id.is_some());
+    let assignor = member.and_then(|setup| match setup.config.group_protocol {
+        GroupProtocol::Consumer => Some(KIP_848.to_owned()),
+        GroupProtocol::Classic => setup.config.assignment_strategy.text().split(',').next().map(str::to_owned),
+    });
+    let time = member.map_or(Duration::from_millis(1), |setup| setup.application.per_record);
+    let assignor = assignor.unwrap_or_else(|| "range".to_owned());
+    [(Setting::Acks, acks.to_owned()), (Setting::Assignor, assignor), (Setting::ProcessingTime, time.to_string())].into()
+}

@@ -1,0 +1,410 @@
+//! The model that both front ends update with messages.
+
+use std::fmt;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tribunal::scenario::Scenario;
+use tribunal::time::{Duration, Instant};
+use tribunal_console::remote::Remote;
+use tribunal_screen::flow::LiveFlow;
+
+use crate::action::Action;
+use crate::challenge::{Progress, Replayed};
+use crate::display::Mood;
+use crate::menu::MenuId;
+use crate::plan::{Plan, TIME_MAX};
+use crate::playback::Cursor;
+use crate::remote::Served;
+use crate::session::{Performed, Session};
+use crate::setting::Setting;
+use crate::situation::Situation;
+
+const DEFAULT: &str = include_str!("../playground.toml");
+const ACTIONS_MAX: usize = 300;
+const UNDO_MAX: usize = 1_000;
+/// The time that a replay leaves after each setting, and before the first other action.
+const SETTING_TIME: Duration = Duration::from_millis(600);
+const BURST_GAP: Duration = Duration::from_secs(5);
+
+/// An input from a front end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Message {
+    Act(Action),
+    /// Sends a record with the next of a few keys.
+    Send,
+    /// Starts or stops the steady load.
+    Load,
+    /// Adds something to the column of this menu.
+    Add(MenuId),
+    Remove(MenuId),
+    /// Asks for a key that this producer should send.
+    AskKey(String),
+    Open(MenuId),
+    /// Closes the menu, the key prompt and the explanation.
+    Close,
+    PlayOrPause,
+    Faster,
+    Slower,
+    Back,
+    Forward,
+    /// Moves to this simulated time, in milliseconds.
+    Seek(u64),
+    /// Reports the elapsed wall-clock time, in milliseconds.
+    Passed(u64),
+    Undo,
+    Replay,
+    Reset,
+    Why,
+    Replicas,
+    /// Selects the next partition, or the previous one, which brings it into view.
+    Select {
+        is_next: bool,
+    },
+    Challenge(usize),
+    Save,
+    Quit,
+    SaveAndQuit,
+    Discard,
+}
+
+/// A side effect that the front end must perform.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    Save { then_quits: bool },
+    Quit,
+}
+
+/// A session as a scenario file.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Saved {
+    pub text: String,
+    /// A warning for the user if the file does not replay the session exactly.
+    pub warning: Option<&'static str>,
+}
+
+#[derive(Clone)]
+pub(crate) enum Source {
+    Simulated(Box<Session>),
+    Served(Box<Served>),
+}
+
+#[derive(Clone)]
+pub struct Playground {
+    pub(crate) source: Source,
+    pub(crate) cursor: Cursor,
+    /// The actions and the time before each change that can be undone.
+    history: Vec<(Vec<Arc<Performed>>, Instant)>,
+    /// The last action at the time when the session was saved.
+    saved: Option<Arc<Performed>>,
+    /// The name of the scenario from which the session started, or an empty string for the default cluster.
+    pub(crate) origin: String,
+    /// The challenges assume the default cluster. Another scenario might solve them without any action.
+    pub(crate) has_challenges: bool,
+    pub(crate) progress: Progress,
+    pub(crate) menu: Option<MenuId>,
+    /// The producer for which the user is entering a key.
+    pub(crate) asks_key: Option<String>,
+    pub(crate) shows_why: bool,
+    /// Whether the replicas are shown, or `None` to show them while something is broken.
+    pub(crate) shows_replicas: Option<bool>,
+    pub(crate) selected: Option<usize>,
+    pub(crate) notice: Option<(Mood, String)>,
+    effect: Option<Effect>,
+}
+
+impl fmt::Debug for Playground {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Playground").field("now", &self.cursor.now).finish_non_exhaustive()
+    }
+}
+
+impl Default for Playground {
+    fn default() -> Self {
+        let scenario = Scenario::read(DEFAULT, "playground.toml").expect("a test reads the default scenario");
+        let playground = Self::of(&scenario, scenario.seed, None).expect("a test starts the default scenario");
+        Self { has_challenges: true, origin: String::new(), ..playground }
+    }
+}
+
+impl Playground {
+    /// Starts from a scenario. If `at` is given, the playground is paused at that time. Returns an error if the scenario is beyond
+    /// the playground's limits.
+    pub fn of(scenario: &Scenario, seed: u64, at: Option<Instant>) -> Result<Self, String> {
+        if at.is_some_and(|at| at >= TIME_MAX) {
+            return Err("the playground covers only the first two simulated hours of a run".to_owned());
+        }
+        let plan = Plan::of(scenario, seed)?;
+        let opening = plan.opening();
+        let mut playground =
+            Self { origin: scenario.name.clone(), ..Self::new(Source::Simulated(Box::new(Session::new(plan))), opening) };
+        playground.cursor.is_playing = at.is_none();
+        playground.move_to(at.unwrap_or(opening));
+        Ok(playground)
+    }
+
+    /// Shows a served cluster.
+    #[must_use]
+    pub fn of_served(remote: Remote) -> Self {
+        Self::new(Source::Served(Box::new(Served::new(remote))), Instant::ZERO)
+    }
+
+    fn new(source: Source, opening: Instant) -> Self {
+        Self {
+            source,
+            cursor: Cursor::new(opening),
+            history: Vec::new(),
+            saved: None,
+            origin: String::new(),
+            has_challenges: false,
+            progress: Progress::default(),
+            menu: None,
+            asks_key: None,
+            shows_why: false,
+            shows_replicas: None,
+            selected: None,
+            notice: None,
+            effect: None,
+        }
+    }
+
+    pub(crate) fn session(&self) -> Option<&Session> {
+        if let Source::Simulated(session) = &self.source { Some(session) } else { None }
+    }
+
+    pub(crate) fn flow(&self) -> &LiveFlow {
+        match &self.source {
+            Source::Simulated(session) => session.flow(),
+            Source::Served(served) => &served.flow,
+        }
+    }
+
+    pub(crate) fn situation(&self) -> Situation<'_> {
+        let Cursor { view, now, .. } = &self.cursor;
+        Situation { flow: self.flow(), view, plan: self.session().map(|session| session.plan_at(*now)), now: *now }
+    }
+
+    /// Returns the simulated time at the cursor.
+    #[must_use]
+    pub fn now(&self) -> Instant {
+        self.cursor.now
+    }
+
+    /// Shows a message until the user's next input.
+    pub fn notify(&mut self, mood: Mood, text: impl Into<String>) {
+        self.notice = Some((mood, text.into()));
+    }
+
+    /// Returns the side effect that the last message has requested, if any.
+    pub fn take_effect(&mut self) -> Option<Effect> {
+        self.effect.take()
+    }
+
+    pub fn update(&mut self, message: Message) {
+        if !matches!(message, Message::Passed(_)) {
+            (self.notice, self.asks_key, self.menu) = (None, None, None);
+        }
+        let explains = matches!(message, Message::Passed(_) | Message::Back | Message::Forward) && self.shows_why;
+        let was_explaining = std::mem::replace(&mut self.shows_why, explains);
+        if let Err(reason) = self.handle(message, was_explaining) {
+            self.notify(Mood::Bad, reason);
+        }
+        self.grade();
+    }
+
+    fn handle(&mut self, message: Message, was_explaining: bool) -> Result<(), String> {
+        let now = self.situation();
+        match message {
+            Message::Act(action) => self.act(&action)?,
+            Message::Send => {
+                let producer = now.default_producer().ok_or("No producer is running.")?;
+                self.act(&Action::Send { producer, key: now.next_key().to_owned() })?;
+            }
+            Message::Load => self.act(&if now.has_load() { Action::StopLoad } else { Action::StartLoad(5) })?,
+            Message::Add(column) => self.act(&now.shortcut(&column, true).ok_or("Nothing can be added here.")?)?,
+            Message::Remove(column) => self.act(&now.shortcut(&column, false).ok_or("There is nothing to remove here.")?)?,
+            Message::AskKey(producer) => self.asks_key = Some(producer),
+            Message::Open(id) => self.menu = Some(self.menu(&id).ok_or("That menu is not available now.")?.id),
+            Message::Close => {}
+            Message::PlayOrPause => self.cursor.is_playing = was_explaining || !self.cursor.is_playing,
+            Message::Faster => self.cursor.change_speed(true),
+            Message::Slower => self.cursor.change_speed(false),
+            Message::Back => self.step_back(),
+            Message::Forward => self.step_forward(),
+            Message::Seek(ms) => self.move_to(Instant(ms.saturating_mul(1_000)).min(self.end())),
+            Message::Passed(ms) => self.pass(Duration::from_millis(ms.min(1_000))),
+            Message::Undo => self.undo()?,
+            Message::Replay => self.replay()?,
+            Message::Reset => {
+                self.replace_actions(Vec::new())?;
+                self.restart_at(self.cursor.opening);
+            }
+            Message::Why => self.explain(!was_explaining),
+            Message::Replicas => self.shows_replicas = Some(!self.has_replicas()),
+            Message::Select { is_next } => self.select(is_next),
+            Message::Challenge(index) => self.choose_challenge(index),
+            Message::Save | Message::SaveAndQuit => {
+                self.effect = Some(Effect::Save { then_quits: message == Message::SaveAndQuit });
+            }
+            Message::Quit if self.has_unsaved_actions() => self.menu = Some(MenuId::Quit),
+            Message::Quit | Message::Discard => self.effect = Some(Effect::Quit),
+        }
+        Ok(())
+    }
+
+    fn act(&mut self, action: &Action) -> Result<(), String> {
+        if let Source::Served(served) = &self.source {
+            self.check_offered(action)?;
+            served.perform(action, &self.situation());
+            self.notify(Mood::Plain, format!("{}: {}", action.label(), action.equivalent(&self.situation())));
+            self.cursor.is_playing = true;
+            return Ok(());
+        }
+        let (actions, at) = self.with_action(action)?;
+        let dropped = self.session().map_or(0, |session| session.actions().len() + 1 - actions.len());
+        self.replace_actions(actions)?;
+        self.show_action(at);
+        if dropped > 0 {
+            let actions = tribunal::event::counted(dropped, "later action");
+            self.notify(
+                Mood::Plain,
+                format!("The run now continues differently, without {actions}. Undo restores the previous run."),
+            );
+        } else if matches!(action, Action::Set(..)) && self.loss_time().is_some() {
+            let text = "A setting cannot bring back a lost record. To test it, choose \"Replay my actions\" under More.";
+            self.notify(Mood::Plain, text);
+        }
+        Ok(())
+    }
+
+    fn check_offered(&self, action: &Action) -> Result<(), String> {
+        if self.situation().is_offered(action) {
+            Ok(())
+        } else {
+            Err("That action is not possible at this point of the run.".to_owned())
+        }
+    }
+
+    /// Returns the actions up to the cursor followed by `action`, and the time at which that action takes effect.
+    fn with_action(&self, action: &Action) -> Result<(Vec<Arc<Performed>>, Instant), String> {
+        let (session, now) = (self.session().ok_or(NO_REWIND)?, self.situation());
+        self.check_offered(action)?;
+        let mut actions = session.actions_until(now.now).to_vec();
+        if actions.len() >= ACTIONS_MAX {
+            return Err(format!("A session has at most {ACTIONS_MAX} actions. Save it, and start a new session from the file."));
+        }
+        if now.now.plus(Duration::from_secs(1)) >= TIME_MAX {
+            return Err(crate::playback::TIME_IS_UP.to_owned());
+        }
+        let at = Instant((now.now.0 / 1_000 + 1) * 1_000);
+        let (plan, remark) = session.plan_at(now.now).with(action, &now, at)?;
+        actions.push(Arc::new(Performed { at, action: action.clone(), equivalent: action.equivalent(&now), remark, plan }));
+        Ok((actions, at))
+    }
+
+    /// Replaces the actions in a way that can be undone.
+    fn replace_actions(&mut self, actions: Vec<Arc<Performed>>) -> Result<(), String> {
+        let before = self.session().ok_or(NO_REWIND)?.actions().to_vec();
+        self.history.drain(..self.history.len().saturating_sub(UNDO_MAX - 1));
+        self.history.push((before, self.cursor.now));
+        self.set_actions(actions);
+        Ok(())
+    }
+
+    fn set_actions(&mut self, actions: Vec<Arc<Performed>>) {
+        if let Source::Simulated(session) = &mut self.source {
+            session.set_actions(actions);
+        }
+    }
+
+    fn undo(&mut self) -> Result<(), String> {
+        let last = self.session().ok_or(NO_REWIND)?.actions().last().map(|last| (last.action.label(), last.at));
+        let (actions, now) = self.history.pop().ok_or("There is nothing to undo.")?;
+        self.set_actions(actions);
+        self.restart_at(now);
+        self.cursor.is_playing = false;
+        let what =
+            last.filter(|(_, at)| at.since(now) <= Duration::from_millis(1) && *at > now).map(|(label, _)| format!(": {label}"));
+        self.notify(Mood::Plain, format!("Undone{}. The run is paused at that point.", what.unwrap_or_default()));
+        Ok(())
+    }
+
+    /// Starts again with the current settings, and repeats the other actions up to the cursor. If those actions have lost a
+    /// record, playback starts shortly before the loss, so that the user does not have to wait through earlier idle time.
+    fn replay(&mut self) -> Result<(), String> {
+        let (session, now) = (self.session().ok_or(NO_REWIND)?, self.situation());
+        let done = session.actions_until(now.now).iter().filter(|it| !matches!(it.action, Action::Set(..)));
+        let done: Vec<(Instant, Action)> = done.map(|it| (it.at, it.action.clone())).collect();
+        let (first, _) = *done.first().ok_or("There is nothing to replay yet. Change the cluster first.")?;
+        let (settings, loss) = (Setting::ALL.map(|setting| (setting, now.setting(setting))), self.loss_time());
+        let shown = loss.and_then(|loss| start_of_burst(done.iter().map(|(at, _)| *at).filter(|at| *at <= loss))).unwrap_or(first);
+        self.replace_actions(Vec::new())?;
+        self.restart_at(self.cursor.opening);
+        let mut rejected = Vec::new();
+        let mut repeat = |this: &mut Self, action: Action| match this.with_action(&action) {
+            Ok((actions, at)) => {
+                this.set_actions(actions);
+                this.move_to(at);
+            }
+            Err(_) => rejected.push(action.label()),
+        };
+        for (setting, value) in settings {
+            if self.situation().setting(setting) != value {
+                repeat(self, Action::Set(setting, value));
+                self.move_to(self.cursor.now.plus(SETTING_TIME));
+            }
+        }
+        let shift = Duration::from_millis(self.cursor.now.plus(Duration::from_millis(1)).since(first).0.div_ceil(1_000));
+        for (at, action) in done {
+            self.move_to(Instant(at.plus(shift).0 - 1).max(self.cursor.now));
+            repeat(self, action);
+        }
+        let last = self.session().and_then(|session| session.actions().last().cloned());
+        self.progress.replayed =
+            loss.zip(last).filter(|_| rejected.is_empty()).map(|(loss, last)| Replayed::new(loss.plus(shift), last));
+        self.restart_at(Instant(shown.plus(shift).0.saturating_sub(200_000)));
+        self.cursor.is_playing = true;
+        match rejected.as_slice() {
+            [] => self.notify(Mood::Plain, "Your actions are being replayed with the current settings."),
+            _ => self.notify(Mood::Bad, format!("The replay leaves out what is no longer possible: {}.", rejected.join("; "))),
+        }
+        Ok(())
+    }
+
+    pub(crate) fn can_undo(&self) -> bool {
+        !self.history.is_empty()
+    }
+
+    /// Returns whether quitting would discard actions.
+    #[must_use]
+    pub fn has_unsaved_actions(&self) -> bool {
+        let last = self.session().and_then(|session| session.actions().last());
+        last.is_some_and(|last| self.saved.as_ref().is_none_or(|saved| !Arc::ptr_eq(saved, last)))
+    }
+
+    /// Returns the session as a scenario file. Call [`Playground::mark_saved`] when the file has been stored.
+    pub fn save(&self) -> Result<Saved, String> {
+        let session = self.session().ok_or("To record a served cluster, start it with --session FILE.")?;
+        let scenario = session.saved()?;
+        // A scripted fault that targets a role or a region can also match a client that the user added later. Only a replay finds
+        // that out, which takes too long to do without need.
+        let is_exact = self.has_challenges || session.is_reproduced_by(&scenario);
+        let warning =
+            "The file does not replay this session exactly, because a scripted fault also affects a client that you added.";
+        Ok(Saved { text: scenario.text, warning: (!is_exact).then_some(warning) })
+    }
+
+    pub fn mark_saved(&mut self) {
+        self.saved = self.session().and_then(|session| session.actions().last().cloned());
+    }
+}
+
+/// Returns the first time of the last group of times that are at most [`BURST_GAP`] apart.
+fn start_of_burst(times: impl DoubleEndedIterator<Item = Instant>) -> Option<Instant> {
+    times.rev().reduce(|start, at| if start.since(at) <= BURST_GAP { at } else { start })
+}
+
+const NO_REWIND: &str = "A served cluster cannot be rewound, because its clients are real.";

@@ -1,0 +1,227 @@
+//! Runs a plan and its later versions, and goes back in time by restoring a checkpoint.
+//!
+//! The simulation runs slightly ahead of the cursor, because a caption depends on what happens next. An action discards that future:
+//! the session restores the last checkpoint before the action and runs on from there.
+//!
+//! Invariant: the state at a time depends only on the actions up to that time, whichever way the session has reached it.
+
+use std::panic::Location;
+use std::sync::Arc;
+
+use tribunal::check::{CheckResult, Checks};
+use tribunal::event::{Event, WorldFact};
+use tribunal::scenario::Scenario;
+use tribunal::sim::world::World;
+use tribunal::time::{Duration, Instant};
+use tribunal::trace::Recorder;
+use tribunal_screen::flow::LiveFlow;
+
+use crate::action::Action;
+use crate::plan::Plan;
+
+/// The simulated time in one batch of events. Checkpoints are taken between batches.
+const BATCH: Duration = Duration::from_millis(250);
+/// The time after the cursor for which the steps must be known, so that playback can slow down before them.
+pub(crate) const FORESIGHT: Duration = Duration::from_millis(500);
+/// The time before the cursor for which events must be available to explain a step.
+const HINDSIGHT: Duration = Duration::from_secs(2);
+const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(2);
+/// The number of checkpoints in a small and in a large session. The checks keep about 700 bytes for each record in every checkpoint.
+const CHECKPOINTS_MAX: (usize, usize) = (16, 5);
+/// The number of acknowledged records from which a session is large.
+const MANY_RECORDS: u64 = 15_000;
+
+/// An action that the session contains.
+#[derive(Debug)]
+pub(crate) struct Performed {
+    pub at: Instant,
+    pub action: Action,
+    pub equivalent: String,
+    pub remark: String,
+    /// The plan that includes this action and all earlier ones.
+    pub plan: Plan,
+}
+
+#[derive(Clone)]
+struct Progress {
+    at: Instant,
+    world: World,
+    checks: Checks,
+    flow: LiveFlow,
+    /// The hash of the events (see [`record`]).
+    recorder: Recorder,
+    /// The number of actions that the simulation has adopted.
+    adopted: usize,
+}
+
+#[derive(Clone)]
+pub(crate) struct Session {
+    base: Plan,
+    actions: Vec<Arc<Performed>>,
+    head: Progress,
+    /// The checkpoints in time order. The first one is at the start of the run.
+    checkpoints: Vec<Progress>,
+    /// The time of the last change, and the time of the checkpoint before it. That checkpoint is kept so that undo is fast.
+    changed: (Instant, Instant),
+    /// The results of the checks, and the time up to which they have seen the run.
+    results: (Vec<CheckResult>, Option<Instant>),
+}
+
+/// Hashes an event. The first event contains the scenario's text, which every action changes, so a placeholder stands for it.
+fn record(recorder: &mut Recorder, event: &Event) {
+    match event.step.0 {
+        0 => recorder.observe(&Event { fact: WorldFact::RunEnded { turns: 0 }.into(), ..event.clone() }, Location::caller()),
+        _ => recorder.observe(event, Location::caller()),
+    }
+}
+
+fn run(world: &mut World, until: Instant, observe: &mut dyn FnMut(&Event)) {
+    loop {
+        let turn = world.begin_by(until);
+        let is_done = turn.is_none();
+        if let Some(mut turn) = turn {
+            world.step(&mut turn);
+            world.end(turn);
+        }
+        world.drain(&mut |event, _| observe(event));
+        if is_done {
+            return;
+        }
+    }
+}
+
+impl Progress {
+    fn run(&mut self, until: Instant, batch: &mut Vec<Event>) {
+        run(&mut self.world, until, &mut |event| {
+            self.checks.observe(event);
+            record(&mut self.recorder, event);
+            batch.push(event.clone());
+        });
+    }
+
+    fn advance(&mut self, actions: &[Arc<Performed>]) {
+        let (end, mut batch) = (self.at.plus(BATCH), Vec::new());
+        while let Some(Performed { at, plan, .. }) = actions.get(self.adopted).map(Arc::as_ref).filter(|next| next.at <= end) {
+            self.run(Instant(at.0 - 1), &mut batch);
+            self.world.adopt(&plan.scenario, plan.seed);
+            let mut names = self.checks.names().clone();
+            plan.instances.iter().for_each(|instance| names.set_process(instance.process, instance.name.clone()));
+            self.checks.adopt(plan.scenario.promises(), names);
+            self.flow.set_scenario(Arc::clone(&plan.scenario), plan.aliases());
+            self.adopted += 1;
+        }
+        self.run(end, &mut batch);
+        self.flow.extend(batch, end);
+        self.at = end;
+    }
+}
+
+impl Session {
+    pub fn new(base: Plan) -> Self {
+        let mut flow = LiveFlow::new(base.opening());
+        flow.set_scenario(Arc::clone(&base.scenario), base.aliases());
+        let (world, checks) = (World::new(&base.scenario, base.seed, &[], true), Checks::new(base.scenario.promises()));
+        let head = Progress { at: Instant::ZERO, world, checks, flow, recorder: Recorder::new(false), adopted: 0 };
+        Self {
+            base,
+            actions: Vec::new(),
+            checkpoints: vec![head.clone()],
+            head,
+            changed: Default::default(),
+            results: (Vec::new(), None),
+        }
+    }
+
+    pub fn flow(&self) -> &LiveFlow {
+        &self.head.flow
+    }
+
+    pub fn actions(&self) -> &[Arc<Performed>] {
+        &self.actions
+    }
+
+    pub fn actions_until(&self, time: Instant) -> &[Arc<Performed>] {
+        self.actions.get(..self.actions.partition_point(|action| action.at <= time)).unwrap_or_default()
+    }
+
+    pub fn plan_at(&self, time: Instant) -> &Plan {
+        self.actions_until(time).last().map_or(&self.base, |last| &last.plan)
+    }
+
+    pub fn results(&self) -> &[CheckResult] {
+        &self.results.0
+    }
+
+    /// Returns the message of the failed assertion that has ended the simulation, if any.
+    pub fn failure(&self) -> Option<&str> {
+        self.head.world.failed_assertion()
+    }
+
+    /// Replaces the actions, and discards everything that was simulated after the first difference.
+    pub fn set_actions(&mut self, actions: Vec<Arc<Performed>>) {
+        let same = self.actions.iter().zip(&actions).take_while(|(old, new)| Arc::ptr_eq(old, new)).count();
+        let changed = [&self.actions, &actions].into_iter().filter_map(|list| Some(list.get(same)?.at)).min();
+        self.actions = actions;
+        let Some(changed) = changed else { return };
+        self.checkpoints.retain(|checkpoint| checkpoint.at < changed);
+        self.results.1 = None;
+        if let Some(last) = self.checkpoints.last().filter(|_| self.head.at >= changed) {
+            self.head = last.clone();
+            self.changed = (changed, last.at);
+        }
+    }
+
+    /// Simulates or restores whatever is needed to show the run at `time`.
+    pub fn reach(&mut self, time: Instant) {
+        let target = time.plus(FORESIGHT).plus(LiveFlow::DELAY);
+        let kept_from = self.head.flow.kept_from();
+        let is_forgotten = kept_from > Instant::ZERO && time < kept_from.plus(HINDSIGHT);
+        if let Some(nearest) = self.checkpoints.iter().rfind(|it| it.at <= time).filter(|it| is_forgotten || it.at > self.head.at) {
+            self.head = nearest.clone();
+        }
+        while self.head.at < target {
+            self.head.advance(&self.actions);
+            // A long jump needs only a few checkpoints on its way, and the frame after an action should not wait for one.
+            let is_hurried = self.head.at.since(self.changed.0) < FORESIGHT.plus(LiveFlow::DELAY).plus(FORESIGHT);
+            let interval = Duration(CHECKPOINT_INTERVAL.0 * if is_hurried { 3 } else { 1 });
+            self.keep_checkpoint(interval.max(Duration(target.since(self.head.at).0 / 2)));
+        }
+        if self.results.1.is_none_or(|until| until < time) {
+            self.results = (self.head.checks.results(), Some(self.head.at));
+        }
+    }
+
+    /// Takes a checkpoint if the previous one is at least `interval` old. Checkpoints get sparser with their distance from it.
+    fn keep_checkpoint(&mut self, interval: Duration) {
+        let now = self.head.at;
+        let Some(previous) = self.checkpoints.iter().map(|checkpoint| checkpoint.at).rfind(|at| *at <= now) else { return };
+        if now.since(previous) < interval {
+            return;
+        }
+        let most = if self.head.checks.counts().acked < MANY_RECORDS { CHECKPOINTS_MAX.0 } else { CHECKPOINTS_MAX.1 };
+        while self.checkpoints.len() >= most {
+            // Removing a checkpoint leaves a gap, which matters less the further it is from the current time.
+            let worth = |(index, around): (usize, &[Progress])| {
+                let [earlier, this, later] = around else { return None };
+                let gap = later.at.since(earlier.at).0 * 1_000 / this.at.0.abs_diff(now.0).max(1);
+                (this.at != previous && this.at != self.changed.1).then_some((gap, index + 1))
+            };
+            let Some((_, index)) = self.checkpoints.windows(3).enumerate().filter_map(worth).min() else { break };
+            self.checkpoints.remove(index);
+        }
+        self.checkpoints.insert(self.checkpoints.partition_point(|checkpoint| checkpoint.at <= now), self.head.clone());
+    }
+
+    /// Returns the session as a scenario that includes everything that was simulated, and some time after the last action.
+    pub fn saved(&self) -> Result<Scenario, String> {
+        let end = self.actions.last().map_or(Instant::ZERO, |last| last.at.plus(Duration::from_secs(5))).max(self.head.at);
+        self.plan_at(end).saved(Instant((end.0 / 1_000_000 + 1) * 1_000_000))
+    }
+
+    /// Runs a scenario from the start, and returns whether it produces the events that the session has simulated.
+    pub fn is_reproduced_by(&self, scenario: &Scenario) -> bool {
+        let mut recorder = Recorder::new(false);
+        run(&mut World::new(scenario, scenario.seed, &[], true), self.head.at, &mut |event| record(&mut recorder, event));
+        recorder.hash() == self.head.recorder.hash()
+    }
+}

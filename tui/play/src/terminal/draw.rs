@@ -1,0 +1,300 @@
+//! Draws the playground into a buffer.
+//!
+//! ```text
+//! Playground   playing 1×            3 acknowledged   no check violated   title
+//! …                                                                       diagram
+//! ───◆──────◆───────────●                                                 timeline
+//! 4.120s  b1 crashes.                                                     captions, or a notice
+//! Crash b1 = kill -9 PID                                                  latest action
+//! p Producers  t Topic  c Consumers  …                                    menus
+//! s send  + - consumer  Space pause  …                                    keys
+//! ```
+
+use ratatui_core::buffer::Buffer;
+use ratatui_core::layout::Rect;
+use ratatui_core::style::{Modifier, Style};
+use tribunal_screen::flow::Target;
+use tribunal_screen::panes::flow::{self, COLUMNS_MAX};
+use tribunal_screen::panes::put::{Pane, width, wrapped};
+use tribunal_screen::screen::theme;
+
+use super::PlayScreen;
+use super::keys::{KEYS, letter};
+use crate::display::{Display, Mood};
+use crate::menu::{Menu, MenuId};
+use crate::playground::Message;
+
+/// The smallest terminal in which the playground is drawn.
+const SIZE_MIN: (i32, i32) = (60, 20);
+/// The maximum width of a menu or an explanation.
+const WINDOW_MAX: i32 = 78;
+/// The number of rows below a menu for the equivalent command.
+const DETAIL_ROWS: i32 = 2;
+
+/// The areas that send a message when they are clicked. A later area covers an earlier one.
+type Buttons = Vec<(Rect, Message)>;
+
+struct Painter<'a> {
+    screen: &'a PlayScreen,
+    display: Display,
+    pane: Pane<'a>,
+    buttons: Buttons,
+}
+
+fn style(mood: Mood) -> Style {
+    match mood {
+        Mood::Plain => theme::text(),
+        Mood::Good => theme::text().fg(theme::GOOD),
+        Mood::Bad => theme::fault().add_modifier(Modifier::BOLD),
+    }
+}
+
+fn rows(count: usize) -> i32 {
+    i32::try_from(count).unwrap_or(i32::MAX / 2)
+}
+
+pub(super) fn frame(screen: &PlayScreen, area: Rect) -> (Buffer, Buttons) {
+    let mut buffer = Buffer::empty(area);
+    buffer.set_style(area, theme::text().bg(theme::INK));
+    let mut painter =
+        Painter { screen, display: screen.playground.display(), pane: Pane::new(&mut buffer, area), buttons: Vec::new() };
+    painter.all();
+    let buttons = painter.buttons;
+    (buffer, buttons)
+}
+
+impl Painter<'_> {
+    fn button(&mut self, (x, y): (i32, i32), width: i32, message: Message) {
+        let cell = |value: i32| u16::try_from(value).unwrap_or(0);
+        self.buttons.push((Rect::new(cell(x), cell(y), cell(width), 1), message));
+    }
+
+    fn all(&mut self) {
+        let (columns, height) = (self.pane.width(), self.pane.height());
+        if columns < SIZE_MIN.0 || height < SIZE_MIN.1 {
+            let text = format!("The playground needs a terminal of at least {}x{}. Press q to quit.", SIZE_MIN.0, SIZE_MIN.1);
+            self.pane.prose(0, 0, height, &text, theme::text());
+            return;
+        }
+        self.title();
+        let mut top = 1;
+        if let Some((goal, _)) = self.display.challenge {
+            self.pane.put_within(1, 1, columns - 2, &format!("Challenge: {goal}. Press g for a hint."), theme::leader());
+            top += 1;
+        }
+        let caption_rows = (3 + (height - 24) / 3).clamp(2, 7);
+        let timeline = height - 4 - caption_rows;
+        self.diagram(top, timeline - top);
+        self.timeline(timeline);
+        // A notice takes the row of the latest action, so that the caption that it refers to stays readable.
+        let action = self.display.action.clone().filter(|_| self.display.notice.is_none());
+        self.captions(timeline + 1, caption_rows + i32::from(self.display.notice.is_some()));
+        if let Some((label, equivalent)) = action {
+            let x = self.pane.put_within(1, height - 3, columns / 2, &format!("{label}:"), theme::client()) + 1;
+            self.pane.put_within(
+                x,
+                height - 3,
+                columns - 1 - x,
+                &equivalent.replace(" --bootstrap-server b1:9092", " …"),
+                theme::dim(),
+            );
+        }
+        self.menu_bar(height - 2);
+        self.keys(height - 1);
+        self.windows();
+    }
+
+    fn title(&mut self) {
+        self.pane.row_style(0, theme::text().bg(theme::BAR));
+        let mut end = self.pane.width() - 1;
+        let totals: i32 = self.display.totals.iter().map(|(text, _)| width(text) + 2).sum();
+        let room = end - totals - width(&self.display.playback) - 4;
+        let x = if room >= 10 { self.pane.put_within(1, 0, room, &self.display.title, theme::strong()) + 2 } else { 1 };
+        let x = self.pane.put(x, 0, &self.display.playback, theme::leader()) + 2;
+        for (text, mood) in self.display.totals.iter().rev() {
+            if end - width(text) >= x {
+                self.pane.put_left_of(end, 0, text, style(*mood));
+                end -= width(text) + 2;
+            }
+        }
+    }
+
+    fn diagram(&mut self, top: i32, rows: i32) {
+        let columns = self.pane.width().min(COLUMNS_MAX);
+        let left = (self.pane.width() - columns) / 2;
+        let (frame, flight) = self.screen.playground.diagram((columns, rows));
+        flow::draw(&frame, flight, &mut self.pane.part(left, top, columns, rows));
+        for target in &frame.targets {
+            if let Target::Process { process, at, width } = target
+                && let Some((_, menu)) = self.screen.playground.menu_of(*process)
+            {
+                self.button((left + at.0, top + at.1), *width, Message::Open(menu));
+            }
+        }
+    }
+
+    fn timeline(&mut self, y: i32) {
+        let (last, [start, now, end]) = (self.pane.width() - 1, self.display.times);
+        // The timeline covers at least ten seconds, so that the cursor visibly moves at the start of a session.
+        let (span, columns) = (end.saturating_sub(start).max(10_000), u64::try_from(last).unwrap_or(1));
+        let column = |ms: u64| i32::try_from(ms.saturating_sub(start).min(span) * columns / span).unwrap_or(0);
+        for x in 0..=last {
+            let is_past = x <= column(now);
+            self.pane.glyph(x, y, if is_past { '━' } else { '─' }, if is_past { theme::dim() } else { theme::faint() });
+            self.button((x, y), 1, Message::Seek(start + u64::try_from(x).unwrap_or(0) * span / columns));
+        }
+        for sign in &self.display.signs {
+            let (glyph, style) = if sign.mood == Mood::Bad { ('✗', theme::fault()) } else { ('◆', theme::client()) };
+            self.pane.glyph(column(sign.ms), y, glyph, style);
+        }
+        self.pane.glyph(column(now), y, '█', theme::leader());
+    }
+
+    /// Draws the latest captions from the bottom upward, with a notice below them.
+    fn captions(&mut self, top: i32, height: i32) {
+        let (columns, mut bottom) = (self.pane.width(), top + height);
+        if let Some((mood, text)) = &self.display.notice {
+            let needed = rows(wrapped(text, columns - 2).len()).min(height);
+            bottom -= needed;
+            self.pane.prose(1, bottom, needed, text, style(*mood).add_modifier(Modifier::BOLD));
+        }
+        let indent = self.display.captions.first().map_or(0, |latest| width(&latest.at)) + 3;
+        for (index, caption) in self.display.captions.iter().enumerate() {
+            let needed = rows(wrapped(&caption.text, columns - indent - 1).len());
+            if bottom == top || (index > 0 && needed > bottom - top) {
+                break;
+            }
+            let taken = needed.min(bottom - top);
+            bottom -= taken;
+            self.pane.put_left_of(indent - 2, bottom, &caption.at, theme::dim());
+            let is_faded = index > 0 && caption.mood == Mood::Plain;
+            self.pane.prose(indent, bottom, taken, &caption.text, if is_faded { theme::dim() } else { style(caption.mood) });
+        }
+    }
+
+    fn menu_bar(&mut self, y: i32) {
+        self.pane.row_style(y, theme::text().bg(theme::BAR));
+        let menus: Vec<Menu> = self.screen.playground.columns().iter().filter_map(|id| self.screen.playground.menu(id)).collect();
+        let room = (self.pane.width() - 1) / rows(menus.len().max(1)) - 4;
+        let fits = menus.iter().map(|menu| width(&menu.title) + 4).sum::<i32>() <= self.pane.width() + 1;
+        let mut x = 1;
+        for menu in menus {
+            let is_selected = menu.id == self.screen.column;
+            let after = self.pane.put(x, y, &letter(&menu.id).to_string(), theme::leader()) + 1;
+            let style = if is_selected { theme::strong().add_modifier(Modifier::REVERSED) } else { theme::text() };
+            let end = self.pane.put_within(after, y, if fits { i32::MAX } else { room + 1 }, &menu.title, style);
+            self.button((x, y), end - x, Message::Open(menu.id));
+            x = end + if fits { 2 } else { 1 };
+        }
+    }
+
+    fn keys(&mut self, y: i32) {
+        self.pane.row_style(y, theme::text().bg(theme::BAR));
+        let subject = match self.screen.column {
+            MenuId::Producers => "producer",
+            MenuId::Topic => "partition",
+            MenuId::Consumers => "consumer",
+            MenuId::Brokers => "broker",
+            _ => "",
+        };
+        let (play, is_simulated) =
+            (if self.display.is_playing { "pause" } else { "play" }, self.screen.playground.session().is_some());
+        let own = |word| if is_simulated { word } else { "" };
+        let keys = match () {
+            () if self.screen.shows_help => vec![("any key", "close")],
+            () if self.display.asks_key.is_some() => vec![("Enter", "send"), ("Esc", "cancel")],
+            () if self.display.menu.is_some() => {
+                vec![("↑↓", "select"), ("Enter", "choose"), ("1-9", "choose a row"), ("Esc", "back")]
+            }
+            () if !self.display.why.is_empty() => vec![("←→", "step"), ("Esc", "close")],
+            () => vec![
+                ("s", own("send")),
+                ("+ -", own(subject)),
+                ("Space", play),
+                ("←→", "step"),
+                ("u", own("undo")),
+                ("w", "why"),
+                ("?", "help"),
+                ("q", "quit"),
+            ],
+        };
+        let mut keys: Vec<_> = keys.into_iter().filter(|(_, word)| !word.is_empty()).collect();
+        while keys.len() > 3 && keys.iter().map(|(key, word)| width(key) + width(word) + 3).sum::<i32>() > self.pane.width() {
+            keys.remove(keys.len() - 3);
+        }
+        let mut x = 1;
+        for (key, word) in keys {
+            x = self.pane.put(x, y, key, theme::leader()) + 1;
+            x = self.pane.put(x, y, word, theme::dim()) + 2;
+        }
+    }
+
+    /// Clears a window above the menu bar and draws its title. Returns the top row of its contents.
+    fn window(&mut self, title: &str, wanted: i32) -> i32 {
+        let (columns, bottom) = (self.pane.width().min(WINDOW_MAX + 2), self.pane.height() - 2);
+        let top = (bottom - wanted - 1).max(1);
+        let mut window = self.pane.part(0, top, columns, bottom - top);
+        window.clear();
+        (0..bottom - top).for_each(|y| window.row_style(y, theme::text().bg(theme::BAR)));
+        window.heading(0, title, "");
+        top + 1
+    }
+
+    fn paragraphs(&mut self, title: &str, paragraphs: &[String]) {
+        let columns = self.pane.width().min(WINDOW_MAX + 2);
+        let lines: Vec<String> = paragraphs.iter().flat_map(|paragraph| wrapped(paragraph, columns - 3)).collect();
+        let top = self.window(title, rows(lines.len()));
+        (top..self.pane.height() - 2).zip(&lines).for_each(|(y, line)| _ = self.pane.put(2, y, line, theme::text()));
+    }
+
+    fn windows(&mut self) {
+        if self.screen.shows_help {
+            let top = self.window("Keys", rows(KEYS.len()));
+            for (y, (key, text)) in (top..self.pane.height() - 2).zip(KEYS) {
+                self.pane.put(2, y, key, theme::leader());
+                self.pane.put_within(17, y, self.pane.width() - 18, text, theme::text());
+            }
+        } else if let Some(producer) = self.display.asks_key.clone() {
+            let y = self.window(&format!("Send a record from {producer}"), 1);
+            self.pane.put(2, y, &format!("Key: {}█", tribunal::event::keys::one_line(self.screen.typed.as_str())), theme::text());
+        } else if let Some(menu) = self.display.menu.take() {
+            self.menu(&menu);
+        } else if !self.display.why.is_empty() {
+            let why = std::mem::take(&mut self.display.why);
+            self.paragraphs("Why", &why);
+        }
+    }
+
+    fn menu(&mut self, menu: &Menu) {
+        let (columns, bottom) = (self.pane.width().min(WINDOW_MAX + 2), self.pane.height() - 2);
+        let top = self.window(&menu.title, rows(menu.choices.len().max(1)) + DETAIL_ROWS + 1);
+        let room = usize::try_from(bottom - DETAIL_ROWS - 1 - top).unwrap_or(1);
+        let first = (self.screen.row + 1).saturating_sub(room);
+        let notes = menu.choices.iter().filter(|it| !it.note.is_empty()).map(|it| width(&it.label)).max().unwrap_or(0) + 10;
+        if menu.choices.is_empty() {
+            self.pane.put(2, top, "No application has connected yet.", theme::dim());
+        }
+        for (y, (index, choice)) in (top..).zip(menu.choices.iter().enumerate().skip(first).take(room)) {
+            let is_selected = index == self.screen.row;
+            if is_selected {
+                self.pane.part(0, y, columns, 1).row_style(0, theme::text().bg(theme::HERE));
+                self.pane.glyph(0, y, '▶', theme::leader());
+            }
+            self.pane.put(2, y, &if index < 9 { (index + 1).to_string() } else { String::new() }, theme::leader());
+            self.pane.put(4, y, if choice.is_marked { "✓" } else { "" }, style(Mood::Good));
+            let more = if matches!(choice.message, Message::Open(_) | Message::AskKey(_)) { " …" } else { "" };
+            let style = if is_selected { theme::strong() } else { theme::text() };
+            self.pane.put_within(6, y, columns - 7, &format!("{}{more}", choice.label), style);
+            self.pane.put_within(notes, y, columns - notes - 1, &choice.note, theme::dim());
+            self.button((0, y), columns, choice.message.clone());
+        }
+        if first + room < menu.choices.len() {
+            self.pane.put(6, bottom - DETAIL_ROWS - 1, &format!("↓ {} more", menu.choices.len() - first - room), theme::dim());
+        }
+        if let Some(choice) = menu.choices.get(self.screen.row) {
+            let prefix = if matches!(choice.message, Message::Act(_) | Message::AskKey(_)) { "In Kafka: " } else { "" };
+            let mut detail = self.pane.part(0, bottom - DETAIL_ROWS, columns, DETAIL_ROWS);
+            detail.prose(2, 0, DETAIL_ROWS, &format!("{prefix}{}", choice.detail), theme::client());
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! `tribunal serve --watch`: passes the cluster's events to a view on another thread, and executes that view's faults.
+
+use std::panic::Location;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::channel;
+
+use tribunal::event::{Event, RunFacts};
+use tribunal::ids::ProcessId;
+use tribunal::live::outside::{Gate, Pace};
+use tribunal::sim::world::World;
+use tribunal::time::{Duration, Instant};
+use tribunal::trace::TraceError;
+use tribunal_console::problem::Problem;
+use tribunal_console::remote::{Remote, RemoteCommand, RemoteReceiver, RemoteSender, RemoteUpdate};
+use tribunal_serve::Opened;
+
+use super::console::Console;
+use super::control::Control;
+
+/// The simulated time between two batches of events.
+const BATCH: Duration = Duration::from_millis(100);
+
+/// Shows a served cluster until the user quits. The program supplies this function, because the view is a separate crate.
+pub type LiveViewer = fn(Remote) -> Result<(), Problem>;
+
+/// A [`Gate`] that also sends all events to the view.
+pub(super) struct Tap<G> {
+    gate: G,
+    /// The channel to the view, or `None` if the view has fallen behind.
+    view: Option<RemoteSender>,
+    batch: Vec<Event>,
+    sent_until: Instant,
+}
+
+impl<G> Tap<G> {
+    pub fn new(gate: G, view: RemoteSender) -> Self {
+        Self { gate, view: Some(view), batch: Vec::new(), sent_until: Instant::ZERO }
+    }
+}
+
+impl<G: Gate> Gate for Tap<G> {
+    fn exchange(&mut self, world: &mut World, until: Instant) -> Pace {
+        if world.now().since(self.sent_until) >= BATCH {
+            // More events can follow at the current instant.
+            self.sent_until = Instant(world.now().0 - 1);
+            let events = RemoteUpdate::Events(std::mem::take(&mut self.batch), self.sent_until);
+            if let Some(view) = self.view.take_if(|view| !view.send(events)) {
+                let text =
+                    "The view has stopped, because the applications are faster than it can follow. The cluster keeps running.";
+                view.send(RemoteUpdate::Message(text.to_owned()));
+            }
+        }
+        self.gate.exchange(world, until)
+    }
+
+    fn admit(&mut self, name: &str, process: ProcessId) {
+        self.view.iter().for_each(|view| _ = view.send(RemoteUpdate::Client(process, name.to_owned())));
+        self.gate.admit(name, process);
+    }
+
+    fn observe(&mut self, event: &Event, source: &'static Location<'static>) {
+        self.batch.extend(self.view.is_some().then(|| event.clone()));
+        self.gate.observe(event, source);
+    }
+
+    fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {
+        self.gate.save(file, run)
+    }
+}
+
+/// The view that takes the place of the prompt.
+pub(super) struct LiveView {
+    pub viewer: LiveViewer,
+    pub channel: (RemoteSender, RemoteReceiver),
+    pub started: Instant,
+}
+
+impl LiveView {
+    /// Serves clients until the user closes the view or the program is asked to exit.
+    #[allow(clippy::disallowed_methods, reason = "the cluster must keep running while the view waits for keyboard input")]
+    pub fn run(
+        self,
+        session: &mut dyn Console,
+        opened: &Opened,
+        stop: &AtomicBool,
+        control: Option<&Control>,
+    ) -> Result<(), Problem> {
+        let (Self { viewer, channel: (view, updates), started }, (sender, commands), caller) = (self, channel(), &opened.caller);
+        let (closer, waker) = (sender.clone(), caller.clone());
+        let remote = Remote::new(updates, opened.bootstrap.clone(), started, move |command| {
+            drop(sender.send(Some(command)));
+            waker.call();
+        });
+        let waker = caller.clone();
+        let thread = std::thread::spawn(move || {
+            let shown = viewer(remote);
+            drop(closer.send(None));
+            waker.call();
+            shown
+        });
+        'serving: while !stop.load(Ordering::Relaxed) && session.ending().is_none() && session.serve().is_ok() {
+            caller.hear();
+            // Text on standard output or standard error would damage the view.
+            let mut messages = [caller.take_notes(), caller.take_refusals()].concat();
+            if control.is_some_and(|control| !control.obey(session)) {
+                break;
+            }
+            for command in commands.try_iter() {
+                let reply = match command {
+                    Some(RemoteCommand::Line(line)) => session.execute(&line),
+                    Some(RemoteCommand::Fault(keys)) => session.strike(&keys),
+                    None => break 'serving,
+                };
+                messages.extend(reply.is_error.then_some(reply.text));
+            }
+            messages.into_iter().for_each(|text| _ = view.send(RemoteUpdate::Message(text.replace('\n', " "))));
+        }
+        view.send(RemoteUpdate::Ended);
+        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+        session.ending().map_or(Ok(()), |why| Err(Problem::new(why)))
+    }
+}

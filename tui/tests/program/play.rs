@@ -1,0 +1,93 @@
+//! Tests `tribunal play`, the playground key of `watch` and `tribunal serve --watch` in a real pseudo-terminal.
+
+#![allow(clippy::indexing_slicing, reason = "a test may panic")]
+
+use portable_pty::CommandBuilder;
+use tribunal_wire::messages::metadata::{MetadataRequest, MetadataResponse};
+
+use crate::files::Directory;
+use crate::process::{Terminal, finish, program};
+use crate::serve::Client;
+
+fn start(directory: &Directory, arguments: &[&str]) -> Terminal {
+    let mut command = CommandBuilder::new(env!("CARGO_BIN_EXE_tribunal"));
+    command.args(arguments);
+    command.cwd(directory.path(""));
+    command.env("TERM", "xterm");
+    command.env("LC_ALL", "C.UTF-8");
+    Terminal::start(command)
+}
+
+fn press_and_see(terminal: &mut Terminal, keys: &str, text: &str) -> String {
+    terminal.press(keys);
+    terminal.wait_for(text, |screen| screen.contains(text))
+}
+
+#[test]
+fn a_session_that_loses_a_record_is_saved_on_quitting_and_can_be_explained_and_shrunk() {
+    let directory = Directory::empty();
+    let mut terminal = start(&directory, &["play"]);
+    press_and_see(&mut terminal, ">>", "1 acknowledged");
+    press_and_see(&mut terminal, "e12b13p1", "2 acknowledged");
+    press_and_see(&mut terminal, "b11", "1 lost");
+    press_and_see(&mut terminal, "q", "Save this session?");
+    terminal.press("\r");
+    assert_eq!(terminal.wait_for_end(), 0);
+    terminal.wait("the message", |terminal| terminal.is_restored() && terminal.seen.contains("Saved as playground.toml"));
+
+    let command = |arguments: &[&str]| finish(program(arguments).current_dir(directory.path("")));
+    let (_, report) = command(&["run", "playground.toml"]);
+    assert!(report.contains("Data loss: 1 acknowledged record"), "{report}");
+    let (status, causes) = command(&["explain", "playground.toml", "--follow", "key=Alice"]);
+    assert!(status == Some(0) && causes.contains("receives the acknowledgment"), "{causes}");
+    let (_, shrunk) = command(&["shrink", "playground.toml"]);
+    assert!(shrunk.contains("crash = \"b1\"") && !shrunk.contains("consumers"), "{shrunk}");
+}
+
+#[test]
+fn watch_continues_in_the_playground_and_gets_its_screen_back() {
+    let directory = Directory::empty();
+    let mut terminal = start(&directory, &["watch", "06-lost-ack", "--at", "1.204s"]);
+    press_and_see(&mut terminal, "", "[0 Flow]");
+    assert!(press_and_see(&mut terminal, "p", "Playground: lost-ack  paused").contains("1.204s"));
+    assert!(!press_and_see(&mut terminal, "q", "you have left the playground").contains("Producers  t Topic"));
+    terminal.press("q");
+    assert_eq!(terminal.wait_for_end(), 0);
+}
+
+#[test]
+fn serve_shows_a_real_client_and_injects_the_faults_of_the_menu() {
+    let directory = Directory::empty();
+    let mut terminal = start(&directory, &["serve", "--watch", "--port", "0"]);
+    let screen = press_and_see(&mut terminal, "", "b3 up");
+    let address = screen.split_whitespace().next().expect("the title is the address").to_owned();
+    let (topic, leader) = Client::connect(&address).named("shop").leader("orders");
+    let metadata: MetadataResponse =
+        Client::connect(&address).ask(3, 12, 9, &MetadataRequest::default()).expect("the broker responds");
+    let port = metadata.brokers.iter().find(|it| usize::try_from(it.node_id) == Ok(leader + 1)).expect("the leader is listed").port;
+    let mut client = Client::connect(&format!("127.0.0.1:{port}")).named("shop");
+    // The broker rejects the record until it has learned that it is the leader.
+    while client.produce(topic, b"pan").expect("the broker responds").responses[0].partition_responses[0].error_code != 0 {}
+    assert!(press_and_see(&mut terminal, "", "1 acknowledged").contains("shop"));
+    let (keys, broker) = (format!("b{}1", leader + 1), format!("b{}", leader + 1));
+    press_and_see(&mut terminal, &keys, &format!("{broker} down"));
+    assert!(client.produce(topic, b"lid").is_none(), "the crash closes the connection");
+    press_and_see(&mut terminal, &keys, &format!("{broker} up"));
+    terminal.press("q");
+    assert_eq!(terminal.wait_for_end(), 0);
+    terminal.wait("the restored terminal", |terminal| terminal.is_restored());
+}
+
+#[test]
+fn without_a_terminal_or_with_an_unsuitable_scenario_the_commands_say_what_to_do() {
+    for (arguments, advice) in [
+        ("play", "tribunal open play"),
+        ("play storm --snapshot 80x24", "cannot run [chaos]"),
+        ("play --set acks=1", "need a scenario"),
+        ("play 06-lost-ack --at 3h", "two simulated hours"),
+        ("serve --watch --port 0", "requires an interactive terminal"),
+    ] {
+        let (status, text) = finish(&mut program(arguments.split(' ')));
+        assert!(status == Some(2) && text.contains(advice), "{arguments}: {text}");
+    }
+}
