@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use tribunal::event::Event;
 use tribunal::ids::ProcessId;
-use tribunal::time::Instant;
+use tribunal::time::{Instant, Timestamp};
 
 /// The maximum number of events that wait for the view. Each takes about 200 bytes.
 pub const BACKLOG_MAX: usize = 1_000_000;
@@ -36,8 +36,8 @@ pub enum RemoteCommand {
 pub struct Remote {
     /// The value of `bootstrap.servers`.
     pub address: String,
-    /// The simulated time at which the cluster became ready.
-    pub started: Instant,
+    /// The simulated time and the wall-clock time at which the cluster became ready.
+    pub started: (Instant, Timestamp),
     updates: Arc<Mutex<Receiver<RemoteUpdate>>>,
     backlog: Arc<AtomicUsize>,
     commands: Arc<dyn Fn(RemoteCommand) + Send + Sync>,
@@ -73,7 +73,7 @@ impl Remote {
     pub fn new(
         updates: RemoteReceiver,
         address: String,
-        started: Instant,
+        started: (Instant, Timestamp),
         commands: impl Fn(RemoteCommand) + Send + Sync + 'static,
     ) -> Self {
         Self { address, started, updates: Arc::new(Mutex::new(updates.0)), backlog: updates.1, commands: Arc::new(commands) }

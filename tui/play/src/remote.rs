@@ -1,5 +1,6 @@
 //! Shows a served cluster, which runs in real time on another thread and cannot be rewound.
 
+use tribunal::time::{Duration, Timestamp};
 use tribunal_console::remote::{Remote, RemoteCommand, RemoteUpdate};
 use tribunal_screen::flow::LiveFlow;
 
@@ -19,7 +20,10 @@ pub(crate) struct Served {
 
 impl Served {
     pub fn new(remote: Remote) -> Self {
-        Self { flow: LiveFlow::new(remote.started), remote, has_ended: false }
+        let (started, wall) = remote.started;
+        let mut flow = LiveFlow::new(started);
+        flow.set_correct_clock(wall.0 - Timestamp::RUN_START.plus(Duration(started.0)).0);
+        Self { flow, remote, has_ended: false }
     }
 
     pub fn address(&self) -> &str {

@@ -68,7 +68,8 @@ fn serve_shows_a_real_client_and_injects_the_faults_of_the_menu() {
     let mut client = Client::connect(&format!("127.0.0.1:{port}")).named("shop");
     // The broker rejects the record until it has learned that it is the leader.
     while client.produce(topic, b"pan").expect("the broker responds").responses[0].partition_responses[0].error_code != 0 {}
-    assert!(press_and_see(&mut terminal, "", "1 acknowledged").contains("shop"));
+    let screen = press_and_see(&mut terminal, "", "1 acknowledged");
+    assert!(screen.contains("shop") && !screen.contains("ahea"), "clocks that show the real time are correct:\n{screen}");
     let (keys, broker) = (format!("b{}1", leader + 1), format!("b{}", leader + 1));
     press_and_see(&mut terminal, &keys, &format!("{broker} down"));
     assert!(client.produce(topic, b"lid").is_none(), "the crash closes the connection");

@@ -103,6 +103,11 @@ impl LiveFlow {
         self.name_all();
     }
 
+    /// Declares that a correct clock is `offset_ms` ahead of an ordinary simulated run. Call this before adding any event.
+    pub fn set_correct_clock(&mut self, offset_ms: i64) {
+        self.flow.history.correct_clock_offset = offset_ms;
+    }
+
     /// Names a client that has joined the run.
     pub fn set_name(&mut self, process: ProcessId, name: String) {
         self.flow.names.set_process(process, name);

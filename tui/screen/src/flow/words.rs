@@ -33,14 +33,14 @@ pub(super) fn clock(time: Timestamp) -> String {
     format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
 }
 
-/// Returns the error of a process's wall clock in milliseconds. A positive error means that the clock is ahead.
-pub(super) fn clock_error(view: &View, process: ProcessId) -> i64 {
+/// Returns how many milliseconds a process's wall clock is ahead of the wall clock of an ordinary simulated run.
+pub(super) fn clock_offset(view: &View, process: ProcessId) -> i64 {
     view.process(process).map_or(0, |known| known.clock_offset_us / 1_000)
 }
 
 /// Returns the time that a process's wall clock shows.
 pub(super) fn wall_clock(view: &View, process: ProcessId) -> Timestamp {
-    Timestamp(Timestamp::RUN_START.plus(Duration(view.at().0)).0.saturating_add(clock_error(view, process)))
+    Timestamp(Timestamp::RUN_START.plus(Duration(view.at().0)).0.saturating_add(clock_offset(view, process)))
 }
 
 /// Describes a clock error, such as `6 s ahead`.

@@ -77,7 +77,7 @@ impl ServeOptions {
         let tap = live.map(|_| channel.0.clone());
         let (mut session, opened) = self.open(scenario.as_ref(), &address, tribunal_serve::now(), None, tap)?;
         session.protect(paths);
-        let started = session.live_mut().now();
+        let started = (session.live_mut().now(), session.live_mut().wall());
         let front = live.map_or(Front::Prompt(viewer), |viewer| Front::View(LiveView { viewer, channel, started }));
         let ended = self.attend(&mut session, &opened.caller, &[("", &opened)], self.security.folder().cloned().as_slice(), front);
         finish_recording(&mut session, self.session.as_deref())?;

@@ -9,7 +9,7 @@ use tribunal::event::{Event, RunFacts};
 use tribunal::ids::ProcessId;
 use tribunal::live::outside::{Gate, Pace};
 use tribunal::sim::world::World;
-use tribunal::time::{Duration, Instant};
+use tribunal::time::{Duration, Instant, Timestamp};
 use tribunal::trace::TraceError;
 use tribunal_console::problem::Problem;
 use tribunal_console::remote::{Remote, RemoteCommand, RemoteReceiver, RemoteSender, RemoteUpdate};
@@ -73,7 +73,7 @@ impl<G: Gate> Gate for Tap<G> {
 pub(super) struct LiveView {
     pub viewer: LiveViewer,
     pub channel: (RemoteSender, RemoteReceiver),
-    pub started: Instant,
+    pub started: (Instant, Timestamp),
 }
 
 impl LiveView {

@@ -8,7 +8,7 @@ use tribunal::trace::view::PartitionView;
 use super::{CaptionWriter, distinct, grouped, sentences};
 use crate::flow::StepKind;
 use crate::flow::history::{Remark, SLOW};
-use crate::flow::words::{clock, clock_error, offsets, skew, span, verb};
+use crate::flow::words::{clock, offsets, skew, span, verb};
 
 /// A record's partition, `acks` setting, offset and digest.
 type Acknowledged = (TopicPartition, Acks, Option<Offset>, Digest);
@@ -151,8 +151,8 @@ impl CaptionWriter<'_> {
     fn timestamp(&self, partition: TopicPartition, broker: ProcessId, offset: Offset) -> Option<String> {
         let ProcessId::Broker(id) = broker else { return None };
         let stamped = self.view.partition(partition)?.replica(id)?.timestamp(offset)?;
-        let (error, clock_error) =
-            (stamped.0.checked_sub(Timestamp::RUN_START.plus(Duration(self.view.at().0)).0)?, clock_error(self.view, broker));
+        let now = Timestamp::RUN_START.plus(Duration(self.view.at().0)).0.checked_add(self.flow.history.correct_clock_offset)?;
+        let (error, clock_error) = (stamped.0.checked_sub(now)?, self.flow.history.clock_error(self.view, broker));
         (clock_error.abs() >= 1_000 && error.abs_diff(clock_error) < 500).then(|| {
             format!(" The leader sets the timestamp, {}, by its own clock, which is {}.", clock(stamped), skew(clock_error))
         })
@@ -217,13 +217,14 @@ impl CaptionWriter<'_> {
         match &first.fact {
             Fact::Client(ClientFact::SendFailed { code, partition, .. }) => {
                 let leader = self.view.partition(*partition).and_then(PartitionView::leader_id).map(ProcessId::Broker);
-                let skewed = leader
-                    .filter(|leader| *code == tribunal::error::ErrorCode::InvalidTimestamp && clock_error(self.view, *leader) != 0);
+                let skewed = leader.filter(|leader| {
+                    *code == tribunal::error::ErrorCode::InvalidTimestamp && self.flow.history.clock_error(self.view, *leader) != 0
+                });
                 let why = skewed.map(|it| {
                     format!(
                         " The leader {} compares the record's timestamp with its own clock, which is {}.",
                         self.name(it),
-                        skew(clock_error(self.view, it))
+                        skew(self.flow.history.clock_error(self.view, it))
                     )
                 });
                 Some(format!("{client} fails to write {what} ({}).{}", code.name(), why.unwrap_or_default()))
@@ -290,7 +291,7 @@ impl CaptionWriter<'_> {
         Some(match deleted {
             Some(segment) if segment.why == RetentionReason::Time => {
                 let age = |now: i64| span(Duration::from_millis(now.saturating_sub(segment.largest_timestamp.0).unsigned_abs()));
-                match clock_error(self.view, event.process) {
+                match self.flow.history.clock_error(self.view, event.process) {
                     0 => {
                         format!("{start}. The segment's newest record is {} old, which exceeds retention.ms.", age(segment.wall.0))
                     }

@@ -70,7 +70,10 @@ impl Painter<'_> {
     fn group(&mut self, layout: &Layout, (index, reader): (usize, &Subscriber), (x, y, rows): (i32, i32, i32)) {
         let Some(group) = reader.group().and_then(|id| self.view.group(id)) else { return };
         let is_rebalancing = !matches!(group.state, None | Some(GroupState::Stable | GroupState::Empty | GroupState::Dead));
-        let is_released = |owned: &std::sync::Arc<OwnedView>| owned.holdings.iter().rev().take(8).all(|it| it.end.is_some());
+        let is_released = |owned: &std::sync::Arc<OwnedView>| {
+            // A real consumer does not report when it takes a partition, so it has no holdings.
+            !owned.holdings.is_empty() && owned.holdings.iter().rev().take(8).all(|it| it.end.is_some())
+        };
         let state = match group.state {
             _ if is_rebalancing => ("rebalancing".to_owned(), Tone::Bad),
             // The coordinator considers the group stable between the rounds of a cooperative rebalance.

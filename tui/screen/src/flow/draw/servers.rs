@@ -9,7 +9,7 @@ use super::Painter;
 use super::legend::Symbol;
 use crate::flow::cast::columns;
 use crate::flow::frame::{CardKind, Target, Tone};
-use crate::flow::words::{clock, clock_error, fitting, skew, span, wall_clock, width};
+use crate::flow::words::{clock, fitting, skew, span, wall_clock, width};
 
 /// The number of columns at the right end of the first row that show the time.
 const TIME: i32 = 9;
@@ -155,7 +155,7 @@ impl<'a> Painter<'a> {
 
     fn clock(&self, process: ProcessId) -> (String, Tone) {
         let time = clock(wall_clock(self.view, process));
-        match clock_error(self.view, process) {
+        match self.flow.history.clock_error(self.view, process) {
             0 => (format!("clock {time}"), Tone::Dim),
             error => (format!("{time} ({})", skew(error)), Tone::Bad),
         }

@@ -105,7 +105,9 @@ impl HistoryBuilder<'_> {
                 _ = history.faults.entry(*fault).or_default().cut.insert((*from, *to));
             }
             Fact::World(WorldFact::ClockJumped { .. }) => history.has_wrong_clocks = true,
-            Fact::World(WorldFact::ClockSet { offset_us, .. }) => history.has_wrong_clocks |= *offset_us != 0,
+            Fact::World(WorldFact::ClockSet { offset_us, .. }) => {
+                history.has_wrong_clocks |= *offset_us != history.correct_clock_offset * 1_000;
+            }
             Fact::World(WorldFact::DiskFaulted { fault: how, .. }) => {
                 history.has_slow_disks |= *how == DiskFault::Stalled;
                 if let Some(fault) = self.state.latest_faults.get(&event.process) {

@@ -201,6 +201,8 @@ pub(super) struct History {
     pub new_commits: BTreeSet<Step>,
     /// The time that each broker took to respond to its followers' fetch requests.
     pub fetch_times: BTreeMap<ProcessId, Changing<Duration>>,
+    /// The offset of a correct clock in milliseconds. It is zero except in a served cluster, whose clocks show the real time.
+    pub correct_clock_offset: i64,
     pub has_wrong_clocks: bool,
     pub has_slow_disks: bool,
     pub has_controller_faults: bool,
@@ -209,6 +211,11 @@ pub(super) struct History {
 }
 
 impl History {
+    /// Returns the error of a process's wall clock in milliseconds. A positive error means that the clock is ahead.
+    pub fn clock_error(&self, view: &View, process: ProcessId) -> i64 {
+        super::words::clock_offset(view, process).saturating_sub(self.correct_clock_offset)
+    }
+
     pub fn of(events: &[Event], cast: &Cast) -> Self {
         let is_send = |event: &&Event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }));
         let is_traffic = |event: &&Event| match &event.fact {
