@@ -76,5 +76,10 @@ export async function start() {
     }
     console.log(`left behind: ${profile}`);
   };
-  return { call, run, until, key, size, scheme, picture, stop, open: (url) => call("Page.navigate", { url }) };
+  const open = async (url) => {
+    await call("Page.navigate", { url });
+    // Chromium may never respond to a navigation that overtakes the previous one.
+    if (url === "about:blank") await until("location.href === 'about:blank' && document.readyState === 'complete'");
+  };
+  return { call, run, until, key, size, scheme, picture, stop, open };
 }

@@ -20,8 +20,6 @@ const control = (words) => `[...document.querySelectorAll("#playground button")]
 
 async function visit(fragment) {
   await open("about:blank");
-  // Chromium does not respond to a navigation that overtakes the previous one.
-  await until("location.href === 'about:blank' && document.readyState === 'complete'");
   await open(`${address}${fragment}`);
   await until("!document.getElementById('playground').hidden && playReply");
 }
