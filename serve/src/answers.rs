@@ -73,11 +73,7 @@ impl AnswerFault {
 
 impl Only {
     fn matches(&self, call: &ClientCall<'_>, plan: &CallPlan) -> bool {
-        let requests = match plan {
-            CallPlan::Ask(requests, _) => requests.as_slice(),
-            CallPlan::Tell(request) => std::slice::from_ref(request),
-            CallPlan::Answer(_) | CallPlan::Close => &[],
-        };
+        let requests = plan.requests();
         let names = |request: &Request, topic: &str| {
             let by_name = |named: &NamedPartition| named.topic == topic || named.to_string() == topic;
             let by_id =

@@ -18,6 +18,7 @@ use tribunal::time::Instant;
 use tribunal::trace::TraceError;
 use tribunal::trial::verdict::{ApplicationEvidence, Requirements, Verdict};
 
+use crate::control::{ClusterMonitor, Groups};
 use crate::host::Host;
 use crate::security::refusals::Refusals;
 
@@ -79,6 +80,7 @@ impl Seen {
 pub struct Watched {
     host: Host,
     seen: Rc<RefCell<Seen>>,
+    groups: Rc<RefCell<Groups>>,
     /// The applications that have a simulated process but have not connected yet. An application that is declared in the scenario
     /// might never connect.
     expected: BTreeMap<ProcessId, String>,
@@ -89,7 +91,14 @@ impl Watched {
     #[must_use]
     pub fn new(host: Host) -> (Self, Rc<RefCell<Seen>>) {
         let seen = Rc::<RefCell<Seen>>::default();
-        (Self { host, seen: Rc::clone(&seen), expected: BTreeMap::new() }, seen)
+        (Self { host, seen: Rc::clone(&seen), groups: Rc::default(), expected: BTreeMap::new() }, seen)
+    }
+
+    /// Returns the handles that a [`ClusterControl`](crate::control::ClusterControl) needs.
+    #[must_use]
+    pub fn monitor(&self) -> ClusterMonitor {
+        let (seen, groups) = (Rc::clone(&self.seen), Rc::clone(&self.groups));
+        ClusterMonitor { seen, groups, holds: self.host.holds(), endpoints: self.host.endpoints().clone() }
     }
 }
 
@@ -117,6 +126,9 @@ impl Gate for Watched {
         }
         seen.applications.observe(event, self.host.last_sender());
         seen.refusals.observe(event);
+        if let Fact::Group(fact) = &event.fact {
+            self.groups.borrow_mut().observe(event.process, fact, &seen.applications);
+        }
         if matches!(event.fact, Fact::Network(NetworkFact::ClientAuthenticated { .. } | NetworkFact::TokenRefused { .. })) {
             seen.refusals.token_file_users.clone_from(&self.host.token_file_users());
         }

@@ -39,13 +39,18 @@ pub(crate) struct ClientCall<'c> {
 }
 
 impl CallPlan {
+    /// Returns the requests that are sent to the broker next.
+    pub fn requests(&self) -> &[Request] {
+        match self {
+            Self::Ask(requests, _) => requests,
+            Self::Tell(request) => std::slice::from_ref(request),
+            Self::Answer(_) | Self::Close => &[],
+        }
+    }
+
     /// Returns whether this `CallPlan` consists of a single broker request with the given API key.
     pub fn is_request_of(&self, key: i16) -> bool {
-        match self {
-            Self::Ask(requests, _) => matches!(&requests[..], [request] if i16::from(request.api() as u8) == key),
-            Self::Tell(request) => i16::from(request.api() as u8) == key,
-            Self::Answer(_) | Self::Close => false,
-        }
+        matches!(self.requests(), [request] if i16::from(request.api() as u8) == key)
     }
 
     pub fn answer(body: &impl Wire, at: Version) -> Self {

@@ -1,6 +1,7 @@
 //! Lets any Kafka client connect to a simulated cluster.
 //!
 //! * [`Served`] runs a cluster inside a test process.
+//! * [`control`] inspects a running cluster, injects faults and evaluates the clients, for `Served` and for the control port.
 //! * [`open()`] opens the brokers' ports and makes a session run in real time.
 //! * [`host`] owns the sockets and the wall clock, and passes requests between clients and the simulator.
 //! * `port` manages a broker's listener, and `caller` lets other threads wake the server thread.
@@ -29,12 +30,14 @@ mod caller;
 mod cluster;
 pub mod compat;
 mod connection;
+pub mod control;
 mod definitions;
 mod endpoints;
 pub mod host;
 pub mod limits;
 mod line;
 mod open;
+mod options;
 mod port;
 mod recording;
 mod rights;
@@ -47,4 +50,5 @@ pub use endpoints::{AddressError, Advertised, Endpoints};
 pub use host::Host;
 pub use line::OtherCluster;
 pub use open::{Listen, OpenError, Opened, now, open, open_at, open_protected};
+pub use options::ClusterOptions;
 pub use served::Served;

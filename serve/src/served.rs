@@ -1,18 +1,20 @@
 //! Runs a cluster on a dedicated thread inside a test process.
 
-use std::cell::RefCell;
-use std::rc::Rc;
+use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel};
 use std::thread::JoinHandle;
 
-use tribunal::live::outside::Gate;
 use tribunal::live::{ClusterText, Live};
-use tribunal::scenario::Scenario;
+use tribunal::scenario::{Document, Scenario};
 use tribunal::time::Duration;
 use tribunal::trial::verdict::{FailureKind, FailureReason, Requirements, Verdict};
 
-use crate::application::{Seen, Watched};
-use crate::{Caller, Opened, now, open};
+use crate::application::Watched;
+use crate::control::{
+    BrokerDescription, ClusterControl, Condition, ControlError, ControlErrorKind, GroupDescription, InjectedFault, Isolation,
+    Outage, PartitionDescription, TopicOptions, TopicRecord, create_topic,
+};
+use crate::{Caller, ClusterOptions, Opened, now, open};
 
 /// A simulated cluster that accepts Kafka clients until this value is dropped.
 ///
@@ -40,12 +42,9 @@ type Task = Box<dyn FnOnce(&mut ServedCluster) + Send>;
 /// The state of the cluster's thread.
 struct ServedCluster {
     live: Live,
-    seen: Rc<RefCell<Seen>>,
-    scenario: Option<Scenario>,
-    /// The text of each injected fault, in one line.
-    injected: Vec<String>,
-    /// The injected faults that were rejected because their target matched no process.
-    missed: Vec<String>,
+    control: ClusterControl,
+    /// The text of each fault that was rejected, in one line.
+    rejected: Vec<String>,
 }
 
 /// The time for which the cluster keeps running before a verdict, so that in-flight responses and replication can complete.
@@ -57,13 +56,17 @@ impl Served {
     ///
     /// Returns an error if the scenario is invalid or no port is free.
     pub fn start(scenario: Option<&Scenario>, seed: u64) -> Result<Self, String> {
-        let (cluster, _) = ClusterText::served(scenario, now()).map_err(|mistake| mistake.to_string())?;
+        Self::start_with(scenario, seed, ClusterOptions::default())
+    }
+
+    /// Like [`Served::start`], but applies `options` to the cluster. Most tests should use [`ClusterOptions::fixture`].
+    pub fn start_with(scenario: Option<&Scenario>, seed: u64, options: ClusterOptions) -> Result<Self, String> {
         let (tasks, coming) = sync_channel(1);
         let scenario = scenario.cloned();
         let (ready, opened) = sync_channel(1);
         // The cluster's types cannot move between threads, so the cluster is created on the thread that runs it.
         #[allow(clippy::disallowed_methods, reason = "the cluster runs on its own thread, separate from the test")]
-        let thread = std::thread::spawn(move || match ServedCluster::start(seed, cluster, scenario) {
+        let thread = std::thread::spawn(move || match ServedCluster::start(seed, scenario, &options) {
             Ok((cluster, Opened { caller, bootstrap, .. })) => {
                 let _ = ready.send(Ok((caller.clone(), bootstrap)));
                 cluster.run(&caller, &coming);
@@ -80,13 +83,93 @@ impl Served {
         &self.bootstrap
     }
 
-    /// Injects a fault immediately and returns after it has fired. `action` is written like a `[[faults]]` table in a scenario
-    /// file, with one key per line and no `at` key. For example, the lines could be `cut = ["b1", "b2"]` and `heal-after = "2s"`.
+    /// Creates a topic, and waits until every running broker knows it.
+    pub fn create_topic(&self, topic: TopicOptions) -> Result<(), ControlError> {
+        self.on_cluster(move |cluster| create_topic(&mut cluster.live, &topic))?
+    }
+
+    pub fn brokers(&self) -> Result<Vec<BrokerDescription>, ControlError> {
+        self.on_cluster(|cluster| cluster.control.brokers(&cluster.live))
+    }
+
+    /// Returns the names of all topics except the internal ones.
+    pub fn topics(&self) -> Result<Vec<String>, ControlError> {
+        self.on_cluster(|cluster| cluster.control.topics(&cluster.live))
+    }
+
+    /// Returns the leader, the replicas and the ISR of each partition of a topic.
+    pub fn partitions(&self, topic: &str) -> Result<Vec<PartitionDescription>, ControlError> {
+        let topic = topic.to_owned();
+        self.on_cluster(move |cluster| cluster.control.partitions(&cluster.live, &topic))?
+    }
+
+    /// Returns the IDs of all consumer groups.
+    pub fn groups(&self) -> Result<Vec<String>, ControlError> {
+        self.on_cluster(|cluster| cluster.control.groups())
+    }
+
+    /// Returns the state, the members and the lag of a consumer group.
+    pub fn group(&self, id: &str) -> Result<GroupDescription, ControlError> {
+        let id = id.to_owned();
+        self.on_cluster(move |cluster| cluster.control.group(&cluster.live, &id))?
+    }
+
+    /// Returns the records that a `read_committed` consumer can read in a topic, ordered by partition and offset.
+    pub fn records(&self, topic: &str) -> Result<Vec<TopicRecord>, ControlError> {
+        self.records_with(topic, None, Isolation::ReadCommitted)
+    }
+
+    /// Like [`Served::records`], but can select one partition and another isolation level.
+    pub fn records_with(
+        &self,
+        topic: &str,
+        partition: Option<u32>,
+        isolation: Isolation,
+    ) -> Result<Vec<TopicRecord>, ControlError> {
+        let topic = topic.to_owned();
+        self.on_cluster(move |cluster| cluster.control.records(&cluster.live, &topic, partition, isolation))?
+    }
+
+    /// Waits for a [`Condition`], such as `100 records in orders` or `group packers has no lag`. After a timeout, the error
+    /// describes the last state.
+    pub fn wait(&self, condition: &str, timeout: std::time::Duration) -> Result<(), ControlError> {
+        let condition: Condition = condition.parse()?;
+        condition.wait(timeout, || {
+            let condition = condition.clone();
+            self.on_cluster(move |cluster| cluster.control.check(&cluster.live, &condition))?
+        })
+    }
+
+    /// Injects a fault. `action` is written like a `[[faults]]` table in a scenario file, with one key per line and no `at` key. For
+    /// example, the lines could be `cut = ["b1", "b2"]` and `heal-after = "2s"`. See [`ClusterControl::inject`] for the timing.
     ///
-    /// Returns an error if the fault is invalid or its target does not exist.
+    /// Returns an error if the fault is invalid or its target does not exist. The verdict then fails too.
     pub fn inject(&self, action: &str) -> Result<(), String> {
+        Ok(self.fault(action).map(drop)?)
+    }
+
+    /// Like [`Served::inject`], but returns the fault's ID and the processes that it hit.
+    pub fn fault(&self, action: &str) -> Result<InjectedFault, ControlError> {
         let action = action.to_owned();
         self.on_cluster(move |cluster| cluster.inject(&action))?
+    }
+
+    /// Ends the fault with this ID, or all faults that were injected without a duration.
+    pub fn heal(&self, id: Option<usize>) -> Result<(), ControlError> {
+        self.on_cluster(move |cluster| cluster.control.heal(&mut cluster.live, id))?
+    }
+
+    /// Prepares an outage for the next matching request. If `topic` is set, only a request for that topic matches.
+    pub fn outage(&self, outage: Outage, topic: Option<&str>) -> Result<(), ControlError> {
+        let topic = topic.map(str::to_owned);
+        self.on_cluster(move |cluster| cluster.control.prepare_outage(outage, topic.as_deref()))
+    }
+
+    /// Saves the run so far as a trace for `tribunal watch`.
+    pub fn save_trace(&self, file: &Path) -> Result<(), ControlError> {
+        let file = file.to_owned();
+        let saved = self.on_cluster(move |cluster| cluster.live.save_trace(&file).transpose())?;
+        saved.map(drop).map_err(|why| ControlErrorKind::Rejected.error(why))
     }
 
     /// Returns the verdict on what the clients have done so far, by the same rules as `tribunal test`. Call this method after the
@@ -101,14 +184,17 @@ impl Served {
     pub fn verdict_with(&self, requirements: Requirements) -> Verdict {
         self.on_cluster(move |cluster| cluster.verdict(&requirements)).unwrap_or_else(|why| {
             let mut verdict = Verdict::default();
-            verdict.fail_first(FailureReason::new("cluster", FailureKind::Incomplete, why));
+            verdict.fail_first(FailureReason::new("cluster", FailureKind::Incomplete, why.message));
             verdict
         })
     }
 
     /// Runs a task on the cluster's thread and waits for its result.
-    fn on_cluster<T: Send + 'static>(&self, task: impl FnOnce(&mut ServedCluster) -> T + Send + 'static) -> Result<T, String> {
-        let ended = || "the cluster has stopped".to_owned();
+    fn on_cluster<T: Send + 'static>(
+        &self,
+        task: impl FnOnce(&mut ServedCluster) -> T + Send + 'static,
+    ) -> Result<T, ControlError> {
+        let ended = || ControlErrorKind::Unavailable.error("the cluster has stopped");
         let (done, result) = sync_channel(1);
         let tasks = self.tasks.as_ref().ok_or_else(ended)?;
         tasks.send(Box::new(move |cluster| drop(done.send(task(cluster))))).map_err(|_| ended())?;
@@ -133,16 +219,22 @@ impl Drop for Served {
 }
 
 impl ServedCluster {
-    fn start(seed: u64, cluster: ClusterText, scenario: Option<Scenario>) -> Result<(Self, Opened), String> {
-        let mut live = Live::start_cluster(seed, cluster).map_err(|mistake| mistake.to_string())?;
-        let mut seen = Rc::default();
-        let watch = |host| -> Box<dyn Gate> {
-            let watched;
-            (watched, seen) = Watched::new(host);
-            Box::new(watched)
+    fn start(seed: u64, scenario: Option<Scenario>, options: &ClusterOptions) -> Result<(Self, Opened), String> {
+        let start = || {
+            let (cluster, _) = ClusterText::served(options.apply(scenario.as_ref())?.as_ref(), now())?;
+            Live::start_cluster(seed, cluster)
         };
-        let opened = open(&mut live, "127.0.0.1", 0, watch).map_err(|error| error.to_string())?;
-        Ok((Self { live, seen, scenario, injected: Vec::new(), missed: Vec::new() }, opened))
+        let mut live = start().map_err(|error| error.to_string())?;
+        options.create_topics(&mut live)?;
+        let mut monitor = None;
+        let opened = open(&mut live, "127.0.0.1", 0, |host| {
+            let (watched, _) = Watched::new(host);
+            monitor = Some(watched.monitor());
+            Box::new(watched)
+        });
+        let opened = opened.map_err(|error| error.to_string())?;
+        let control = ClusterControl::new(monitor.ok_or("the cluster started without a monitor")?, scenario, "`Served::bootstrap`");
+        Ok((Self { live, control, rejected: Vec::new() }, opened))
     }
 
     /// Runs the cluster until the test drops its [`Served`] handle.
@@ -150,6 +242,7 @@ impl ServedCluster {
         while !self.live.is_over() {
             self.live.serve();
             caller.hear();
+            self.control.start_outages(&mut self.live);
             match tasks.try_recv() {
                 Ok(task) => task(&mut self),
                 Err(TryRecvError::Empty) => {}
@@ -158,21 +251,24 @@ impl ServedCluster {
         }
     }
 
-    fn inject(&mut self, action: &str) -> Result<(), String> {
-        let struck = self.live.fault(action, None).map_err(|mistake| mistake.to_string())?;
-        let text = action.lines().collect::<Vec<_>>().join(", ");
-        // The session does not keep a fault whose target is known to be missing.
-        if self.live.fault_specs().len() > struck.number { &mut self.injected } else { &mut self.missed }.push(text);
-        if struck.was_missed { Err(format!("the fault's target matches no process: {action}")) } else { Ok(()) }
+    fn inject(&mut self, action: &str) -> Result<InjectedFault, ControlError> {
+        let known = self.live.fault_specs().len();
+        let fault = Document::parse(action, "fault").map_err(|error| ControlErrorKind::InvalidFault.error(error.to_string()));
+        let injected = fault.and_then(|fault| self.control.inject(&mut self.live, fault));
+        // The verdict evaluates the faults that the session has kept.
+        if self.live.fault_specs().len() == known {
+            self.rejected.push(action.lines().collect::<Vec<_>>().join(", "));
+        }
+        injected
     }
 
     fn verdict(&mut self, requirements: &Requirements) -> Verdict {
         self.live.wait(SETTLING);
-        self.seen.borrow_mut().applications.discard_late_faults();
-        let faults = (self.scenario.as_ref(), self.injected.as_slice());
-        let mut verdict = self.seen.borrow().verdict(&self.live, faults, "`Served::bootstrap`", requirements);
+        self.control.settle(&mut self.live);
+        self.control.seen().borrow_mut().applications.discard_late_faults();
+        let mut verdict = self.control.verdict(&self.live, requirements);
         // A test that ignores the error from `inject` has not tested that fault.
-        self.missed.iter().for_each(|fault| verdict.add_missed_fault(fault, requirements));
+        self.rejected.iter().for_each(|fault| verdict.add_missed_fault(fault, requirements));
         verdict
     }
 }

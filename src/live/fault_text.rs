@@ -2,16 +2,25 @@
 
 use super::script::ScriptEntry;
 use super::{Live, Struck, limits};
+use crate::config::nearest;
 use crate::event::{Fact, FaultFact};
 use crate::ids::ProcessId;
-use crate::scenario::{DURATION_MAX, Document, ScenarioError};
+use crate::scenario::{DURATION_MAX, Document, FaultAction, FaultSpec, Role, ScenarioError, Target, When};
 use crate::time::Duration;
 
 impl Live {
-    /// Injects a fault immediately. `action` contains the keys of a `[[faults]]` table, without any times. If `ends_by` names the
-    /// fault's duration key, the fault lasts until [`Live::end_fault`] is called. Returns the same errors as [`Live::order`].
+    /// Injects a fault immediately. `action` contains the keys of a `[[faults]]` table, without `at`. If `ends_by` names the fault's
+    /// duration key, the fault lasts until [`Live::end_fault`] is called. Returns the same errors as [`Live::order`].
+    ///
+    /// In a session with external clients, the fault can have the key `after`. It then waits for that event, and its targets are
+    /// resolved when it fires.
     pub fn inject(&mut self, mut action: Document, ends_by: Option<&'static str>) -> Result<Struck, ScenarioError> {
         check(&action, ends_by)?;
+        // In the saved scenario, the fault would also react to an event that occurred before the fault was injected.
+        if action.has("after") && !self.is_served() {
+            let (message, help) = ("`after` requires a cluster with external clients", "wait for the event, then inject the fault");
+            return Err(fault_error(message.to_owned(), help.to_owned()));
+        }
         self.use_application_names(&mut action);
         let number = self.script.fault_count();
         let Some(matched) = self.execute(vec![ScriptEntry::Fault { action, ends_by }])? else {
@@ -28,6 +37,44 @@ impl Live {
     /// Like [`Live::inject`], but `action` is TOML with one key on each line.
     pub fn fault(&mut self, action: &str, ends_by: Option<&'static str>) -> Result<Struck, ScenarioError> {
         self.inject(Document::parse(action, "fault")?, ends_by)
+    }
+
+    /// Returns the processes that each target of the faults matches now, or `None` if a fault matches no process. Faults that wait
+    /// for an event are skipped. Returns an error if a target is invalid in a way that the scenario reader cannot detect.
+    pub(super) fn resolve_targets(&self, faults: &[FaultSpec]) -> Result<Option<Vec<Vec<ProcessId>>>, ScenarioError> {
+        let actions = || faults.iter().filter(|fault| matches!(fault.when, When::At(_))).map(|fault| &fault.action);
+        let targets = self.world.targets();
+        if self.is_served() {
+            actions().try_for_each(|action| self.check_groups(action))?;
+        }
+        if actions().any(|action| targets.has_no_target(action)) {
+            return Ok(None);
+        }
+        // The parser rejects a fault that names one process at both ends of a link, but it cannot resolve roles.
+        if let Some(process) = actions().find_map(|action| targets.on_both_sides(action)) {
+            return Err(limits::mistake(format!("`{}` is on both sides of the fault", self.name_of(process)), None));
+        }
+        Ok(Some(actions().flat_map(|action| targets.matched_by(action)).collect()))
+    }
+
+    /// Returns an error if a fault targets the coordinator of a group that no client has used. Every group ID maps to some broker,
+    /// so a misspelled ID would otherwise hit an unrelated broker.
+    fn check_groups(&self, action: &FaultAction) -> Result<(), ScenarioError> {
+        let (targets, others) = action.sides().unwrap_or((action.victims(), &[]));
+        let groups = &self.observed.groups;
+        let unknown = targets.iter().chain(others).find_map(|target| match target {
+            Target::Role(Role::Coordinator(group)) if !groups.contains(group) => Some(group),
+            _ => None,
+        });
+        let Some(group) = unknown else { return Ok(()) };
+        let help = match nearest(group, groups.iter().map(|group| group.as_str())) {
+            _ if self.world.targets().is_transactional_id(group) => {
+                format!("`{group}` is a transactional ID; use `transaction-coordinator({group})`")
+            }
+            Some(near) => format!("did you mean `{near}`?"),
+            None => "inject the fault after a consumer has joined the group".to_owned(),
+        };
+        Err(fault_error(format!("no client has used a consumer group named `{group}`"), help))
     }
 
     /// Returns the processes that each target of a fault matches now, without injecting the fault. Returns `None` if the fault is
@@ -57,5 +104,9 @@ fn check(action: &Document, ends_by: Option<&str>) -> Result<(), ScenarioError> 
             ("a fault can contain only keys, not a table header such as [[faults]]".into(), "inject each fault separately".into())
         }
     };
-    Err(ScenarioError { file: "fault".to_owned(), ..limits::mistake(message, Some(help)) })
+    Err(fault_error(message, help))
+}
+
+fn fault_error(message: String, help: String) -> ScenarioError {
+    ScenarioError { file: "fault".to_owned(), ..limits::mistake(message, Some(help)) }
 }

@@ -544,21 +544,18 @@ impl Live {
         if !scenario.faults.is_empty() {
             // A role such as the leader is resolved when the fault fires, so first advance the simulation to that time.
             self.run_until(Instant(at.0 - 1), |_| false);
-            if scenario.faults.iter().any(|fault| self.world.targets().has_no_target(&fault.action)) {
-                self.script.remove_from(at, size);
-                return Ok(None);
-            }
-            // The parser rejects a fault that names one process at both ends of a link, but it cannot resolve roles.
-            if let Some(process) = scenario.faults.iter().find_map(|fault| self.world.targets().on_both_sides(&fault.action)) {
-                self.script.remove_from(at, size);
-                let message = format!("`{}` is on both sides of the fault", self.name_of(process));
-                return Err(limits::mistake(message, None));
-            }
         }
-        let matched = scenario.faults.iter().flat_map(|fault| self.world.targets().matched_by(&fault.action)).collect();
+        let resolved = self.resolve_targets(&scenario.faults);
+        let Ok(Some(matched)) = resolved else {
+            self.script.remove_from(at, size);
+            return resolved;
+        };
         for fault in &scenario.faults {
-            let When::At(at) = fault.when else { continue };
-            self.faults_end = self.faults_end.max(at.plus(fault.lasts.unwrap_or(Duration::ZERO)));
+            let begins = match fault.when {
+                When::At(at) => at,
+                When::After(_, wait) => at.plus(wait),
+            };
+            self.faults_end = self.faults_end.max(begins.plus(fault.lasts.unwrap_or(Duration::ZERO)));
         }
         self.world.grow(&scenario, at);
         self.last_command_at = at;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::event::{ControllerFact, Event, Fact, ReplicaFact, WorldFact};
+use crate::event::{ControllerFact, Event, Fact, GroupId, ReplicaFact, WorldFact};
 use crate::ids::{BrokerId, BrokerSet, Incarnation, ProcessId, TopicPartition};
 use crate::time::Instant;
 
@@ -22,6 +22,8 @@ pub(super) struct Observed {
     /// The brokers whose current incarnation has registered.
     registered: BTreeSet<BrokerId>,
     pub(super) halts: Vec<Halt>,
+    /// The consumer groups that a coordinator has handled.
+    pub(super) groups: BTreeSet<GroupId>,
     /// The most recent ISR proposed by each partition's leader.
     proposed: BTreeMap<TopicPartition, BrokerSet>,
     /// The partitions whose leader has changed the ISR at least once.
@@ -64,6 +66,7 @@ impl Observed {
                 self.end(process);
                 self.halts.push(Halt { at: event.at, process, reason: Arc::clone(why) });
             }
+            Fact::Group(fact) => self.groups.extend(fact.group().cloned()),
             Fact::Replica(ReplicaFact::IsrProposed { partition, isr, .. }) => {
                 self.proposed.insert(*partition, *isr);
             }

@@ -336,7 +336,7 @@ fn call_list<'c>(calls: impl Iterator<Item = &'c (Instant, Document)>) -> Option
 
 impl Fault {
     fn keys(&self) -> Document {
-        let keys = timed(self.at).and(self.action.clone());
+        let keys = if self.action.has("after") { self.action.clone() } else { timed(self.at).and(self.action.clone()) };
         match (self.ends_by, self.end) {
             (Some(key), Some(end)) => keys.with(key, end.since(self.at)),
             // The fault lasts until `end_fault` is called, but the scenario reader requires every fault to state when it ends.

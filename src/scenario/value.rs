@@ -158,11 +158,15 @@ impl Document {
         }
     }
 
-    pub(crate) fn has(&self, key: &str) -> bool {
+    /// Returns whether the document has a top-level key.
+    #[must_use]
+    pub fn has(&self, key: &str) -> bool {
         self.root.contains_key(key)
     }
 
-    pub(crate) fn string(&self, key: &str) -> Option<&str> {
+    /// Returns the value of a top-level key, if that value is a string.
+    #[must_use]
+    pub fn string(&self, key: &str) -> Option<&str> {
         self.root.get(key)?.get_ref().as_str()
     }
 

@@ -11,7 +11,9 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the host is the only component that reads the real clock")]
 
+mod eviction;
 mod harm;
+pub(crate) mod holds;
 mod login;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -55,15 +57,11 @@ const WAIT_MAX: Duration = Duration::from_millis(100);
 const APPLICATIONS_MAX: usize = 5_000;
 /// The name of the simulated process that further applications share once `APPLICATIONS_MAX` is reached.
 const OTHERS: &str = "others";
-/// The maximum total size of incomplete requests across all connections, in bytes.
-const BUFFERED_MAX: usize = 200 << 20;
 /// The size in bytes above which a partially received request makes the server check its total buffer usage.
 const LARGE: usize = 1 << 20;
 /// When unsent responses exceed this many bytes in total, each further Fetch response is limited to one batch. Reading slowly is
 /// not an error, so a slow client simply needs more fetches to get its records.
 const UNSENT_MAX: usize = 200 << 20;
-/// The interval between checks for idle connections.
-const IDLE_CHECK: Duration = Duration::from_millis(500);
 /// The maximum number of distinct messages about rejected requests.
 const REFUSALS_MAX: usize = 1_000;
 
@@ -88,7 +86,7 @@ pub struct Host {
     numbers: BTreeMap<ConnectionNumber, usize>,
     /// The simulated process for each `client.id`, or `None` if the process has not been created yet.
     applications: BTreeMap<String, Option<ProcessId>>,
-    /// The connections that are waiting for their application's simulated process to be created.
+    /// The connections that are waiting for their application's simulated process to be created, or for an outage to begin.
     parked: Vec<usize>,
     recording: SessionRecording,
     scratch: Vec<u8>,
@@ -100,6 +98,7 @@ pub struct Host {
     next_idle_check: Instant,
     other: Option<OtherCluster>,
     harms: harm::Harms,
+    holds: holds::Holds,
 }
 
 impl Host {
@@ -142,6 +141,7 @@ impl Host {
             next_idle_check: now,
             other: None,
             harms: harm::Harms::default(),
+            holds: holds::Holds::default(),
         })
     }
 
@@ -186,6 +186,10 @@ impl Host {
     pub(crate) fn connected(&self) -> BTreeSet<String> {
         let is_connected = |client: &Option<ProcessId>| self.connections.values().any(|one| Some(one.client) == *client);
         self.applications.iter().filter(|(_, client)| is_connected(client)).map(|(name, _)| name.clone()).collect()
+    }
+
+    pub(crate) fn holds(&self) -> holds::Holds {
+        self.holds.clone()
     }
 
     /// Returns the connection that sent the most recently observed record.
@@ -376,6 +380,12 @@ impl Host {
         }
         let call = ClientCall { at, client: &client, cluster, fetch_max, vault: &self.security.vault, sessions: &port.sessions };
         let plan = apis::begin(key, &mut input, &call).map_err(|_| End::Refused)?;
+        if self.holds.catch(&call, &plan) {
+            self.connections.entry(token).and_modify(|connection| connection.parked = Some(frame));
+            self.parked.push(token);
+            self.caller.call();
+            return Ok(());
+        }
         self.harms.decide(token, key, &call, &plan);
         if let Some(connection) = self.connections.get_mut(&token)
             && let Some(number) = connection.number
@@ -467,24 +477,6 @@ impl Host {
         self.report(format!("{client} requested {what}, which is not supported"));
     }
 
-    /// Closes connections that have been idle for `connections.max.idle.ms`.
-    fn close_idle(&mut self, world: &mut World) {
-        let now = self.now();
-        if now < self.next_idle_check {
-            return;
-        }
-        self.next_idle_check = now.plus(IDLE_CHECK);
-        let brokers = self.ports.iter().filter_map(|port| Some((port.broker, self.settings.limits(port.broker, world)?.idle)));
-        let limits: BTreeMap<BrokerId, Duration> = brokers.collect();
-        let is_idle = |one: &ClientConnection| {
-            // A connection that is waiting for a response is not idle.
-            let limit = limits.get(&one.broker).filter(|_| one.pending.is_none() && one.parked.is_none());
-            limit.is_some_and(|limit| now.since(one.last_used) >= *limit)
-        };
-        let idle: Vec<usize> = self.connections.iter().filter(|(_, one)| is_idle(one)).map(|(token, _)| *token).collect();
-        idle.into_iter().for_each(|token| self.end(token, world));
-    }
-
     /// Closes a connection.
     fn end(&mut self, token: usize, world: &mut World) {
         let Some(mut connection) = self.connections.remove(&token) else { return };
@@ -523,16 +515,7 @@ impl Host {
         self.events = events;
     }
 
-    /// Closes the connections with the largest incomplete requests until the total buffer size is within the limit.
-    fn limit_buffers(&mut self, world: &mut World) {
-        while self.connections.values().map(ClientConnection::buffered).sum::<usize>() > BUFFERED_MAX {
-            let largest = self.connections.iter().max_by_key(|(_, connection)| connection.buffered()).map(|(token, _)| *token);
-            let Some(token) = largest else { return };
-            self.end(token, world);
-        }
-    }
-
-    /// Resumes the requests that were waiting for their application's simulated process to be created.
+    /// Resumes the requests of the parked connections.
     fn resume_parked(&mut self, world: &mut World) {
         for token in std::mem::take(&mut self.parked) {
             let Some(frame) = self.connections.get_mut(&token).and_then(|connection| connection.parked.take()) else { continue };

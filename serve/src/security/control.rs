@@ -34,6 +34,12 @@ impl ControlToken {
         write(&Self::path(folder), &self.0)
     }
 
+    /// Returns the token, for a child process that needs it.
+    #[must_use]
+    pub fn secret(&self) -> &str {
+        &self.0
+    }
+
     #[must_use]
     pub fn matches(&self, presented: &str) -> bool {
         // Compare digests, so that the duration of the comparison reveals nothing about the token.

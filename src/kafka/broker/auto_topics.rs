@@ -76,7 +76,8 @@ impl Broker {
     }
 
     /// Returns the definition of a new topic that uses this broker's defaults.
-    fn topic_by_default(&self, name: &str) -> NewTopic {
+    #[must_use]
+    pub fn topic_by_default(&self, name: &str) -> NewTopic {
         let config = &self.core.setup.config;
         let pair = |key: &str, value: String| (key.to_owned(), value);
         let (partitions, replicas, own) = match name {

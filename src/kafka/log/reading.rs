@@ -19,7 +19,7 @@ use bytes::Bytes;
 use super::fence::storage_error;
 use super::partition_log::PartitionLog;
 use super::segment::{Segment, StoredBatch};
-use tribunal_model::context::Context;
+use tribunal_model::context::{Context, DiskView};
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::ids::{LeaderEpoch, Offset};
 use tribunal_model::record::{BatchHeader, Record, RecordBatch};
@@ -57,6 +57,27 @@ impl PartitionLog {
             }
         }
         Ok(found)
+    }
+
+    /// Returns the records that a consumer can read if the high watermark is `end`. Unlike [`PartitionLog::read`], this method has no
+    /// effect on the simulation. If `is_read_committed` is set, the records of aborted and open transactions are omitted.
+    ///
+    /// Returns [`StorageError::Corrupt`] or [`StorageError::Truncated`] if a batch on `disk` is damaged.
+    pub fn inspect_records(&self, end: Offset, is_read_committed: bool, disk: &dyn DiskView) -> Result<Vec<Record>, StorageError> {
+        let end = if is_read_committed { self.last_stable_offset(end) } else { end };
+        let mut records = Vec::new();
+        for segment in self.segments() {
+            let content = disk.content(segment.file()).unwrap_or_default();
+            let within = |position: u64| usize::try_from(position).unwrap_or(usize::MAX).min(content.len());
+            for stored in segment.batches().iter().take_while(|stored| stored.last() < end) {
+                let start = u64::from(stored.position);
+                let batch = RecordBatch::decode(content.slice(within(start)..within(start + u64::from(stored.size))))?;
+                if !(batch.header.attributes.is_control() || is_read_committed && self.is_aborted(&batch.header)) {
+                    records.extend(batch.records.into_iter().filter(|record| record.offset >= self.start));
+                }
+            }
+        }
+        Ok(records)
     }
 
     /// Returns the largest record timestamp, or `None` if the log is empty.

@@ -26,6 +26,11 @@ impl TargetResolver<'_> {
             && self.resolve_all(action.victims()).is_empty()
     }
 
+    /// Returns whether a producer has used a transactional ID.
+    pub(crate) fn is_transactional_id(&self, id: &str) -> bool {
+        self.roles.has_transactional_id(id)
+    }
+
     /// Returns the processes that currently match each of a fault's targets, in file order. For a link fault, the `from` targets
     /// come before the `to` targets.
     pub(crate) fn matched_by(&self, action: &FaultAction) -> Vec<Vec<ProcessId>> {

@@ -76,6 +76,13 @@ impl Verdict {
         self.allow(&requirements.allowed);
     }
 
+    /// Adds a failure for a fault that a session never injected because its condition did not occur. The clause `why` has the
+    /// fault as its subject.
+    pub fn add_unfired_fault(&mut self, fault: &str, why: &str, requirements: &Requirements) {
+        self.failures.push(faults::unused(fault, FailureKind::FaultNotFired, why));
+        self.allow(&requirements.allowed);
+    }
+
     /// Adds the rules for the records of services to the verdict on their run. In a test with services, every failure is binding.
     #[cfg(feature = "service")]
     pub(crate) fn add_services_records(

@@ -18,7 +18,7 @@ pub(crate) struct Serve {
     /// `cut west east`.
     second: Option<String>,
     /// Show the cluster and its clients in the Flow view, with menus for faults, instead of the prompt.
-    #[arg(long, conflicts_with_all = ["second", "no_prompt"])]
+    #[arg(long, conflicts_with_all = ["second", "no_prompt", "fixture", "exit_with_parent"])]
     watch: bool,
     #[command(flatten)]
     options: ServeOptions,

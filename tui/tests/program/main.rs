@@ -6,6 +6,7 @@ mod application;
 mod binary;
 mod book;
 mod command_line;
+mod control_api;
 mod files;
 mod former_names;
 mod histories;

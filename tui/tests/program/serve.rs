@@ -44,8 +44,7 @@ impl Served {
 
     fn spawn(arguments: &[&str]) -> (Self, Option<String>) {
         let mut process = Piped::start(program(["serve", "--port", "0"]).args(arguments));
-        let is_note = |line: &String| line.starts_with("security: ") || line.starts_with("warning: ");
-        let mut ready = std::iter::repeat_with(|| process.line()).find(|line| !is_note(line)).unwrap_or_default();
+        let mut ready = process.line();
         let control = ready.strip_prefix("control: ").map(str::to_owned);
         if control.is_some() {
             ready = process.line();
@@ -394,10 +393,13 @@ fn keys_of_a_scenario_without_an_effect_are_named() {
          [[topics]]\nname = \"orders\"\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = { \"compression.type\" = \"gzip\" }\n";
     let directory = Directory::empty();
     directory.write("keys.toml", scenario);
-    let mut process = Piped::start(program(["serve", "keys.toml", "--port", "0", "--no-prompt"]).current_dir(&directory.0));
-    let lines: Vec<String> = std::iter::repeat_with(|| process.line()).take_while(|line| !line.starts_with("ready:")).collect();
-    let warnings: Vec<&String> = lines.iter().filter(|line| line.starts_with("warning:")).collect();
-    assert_eq!(warnings, ["warning: this Kafka setting has no effect in the simulator: num.io.threads"], "{lines:?}");
+    let mut command = program(["serve", "keys.toml", "--port", "0"]);
+    let mut process = Piped::start(command.current_dir(&directory.0).stderr(Stdio::piped()));
+    assert!(process.line().starts_with("ready: "));
+    writeln!(process.child.stdin.as_mut().expect("its input is a pipe"), "quit").expect("it reads");
+    let errors = std::io::read_to_string(process.errors()).expect("the errors are UTF-8");
+    let warnings: Vec<&str> = errors.lines().filter(|line| line.starts_with("warning:")).collect();
+    assert_eq!(warnings, ["warning: this Kafka setting has no effect in the simulator: num.io.threads"], "{errors}");
 }
 
 /// Authenticates with SASL/PLAIN and returns the error code.

@@ -9,15 +9,22 @@ use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 
 use tribunal::event::FaultIndex;
-use tribunal::live::Live;
 use tribunal::scenario::Scenario;
 use tribunal::time::Instant;
 use tribunal_console::problem::Problem;
 use tribunal_serve::{Caller, Host, Opened, OtherCluster};
 
+use crate::served::session::ServedSession;
+
 /// The state of a cluster, owned by the cluster's thread.
 pub trait Hosted: 'static {
-    fn live(&mut self) -> &mut Live;
+    fn session(&mut self) -> &mut ServedSession;
+}
+
+impl Hosted for ServedSession {
+    fn session(&mut self) -> &mut ServedSession {
+        self
+    }
 }
 
 /// A job for a cluster's thread. Sending `None` stops the thread.
@@ -119,7 +126,7 @@ fn pass_on_faults<S: Hosted>(scenario: &Scenario, other: Arc<JobQueue<S>>) -> Bo
         if let Some(keys) = faults.get(&fault).cloned() {
             // The fault definition was parsed successfully for this cluster. Each cluster knows the other's name, so the definition
             // is valid in both clusters.
-            other.push(Some(Box::new(move |state: &mut S| drop(state.live().fault(&keys, None)))));
+            other.push(Some(Box::new(move |state: &mut S| drop(state.session().live().fault(&keys, None)))));
         }
     })
 }
@@ -153,13 +160,13 @@ where
 }
 
 fn run<S: Hosted>(mut state: S, caller: &Caller, jobs: &Receiver<Job<S>>, is_over: &AtomicBool) {
-    while !state.live().is_over() {
+    while !state.session().live().is_over() {
         caller.hear();
         for job in jobs.try_iter() {
             let Some(job) = job else { return };
             job(&mut state);
         }
-        state.live().serve();
+        state.session().serve_clients();
     }
     is_over.store(true, Ordering::Relaxed);
     // Keep executing jobs, so that the cluster can still report why it stopped and save its session.

@@ -109,8 +109,8 @@ impl PromptSession {
         }
     }
 
-    /// Injects a fault immediately. `keys` contains the lines of a scenario's `[[faults]]` table, without `at`. Returns after the
-    /// fault has fired or, for a `shutdown`, after the processes have stopped.
+    /// Injects a fault immediately. `keys` contains the lines of a scenario's `[[faults]]` table, without `at`. Unless the fault
+    /// has `after`, returns after it has fired or, for a `shutdown`, after the processes have stopped.
     pub fn strike(&mut self, keys: &str) -> LineReply {
         match self.cluster.live.fault(keys, None) {
             Ok(struck) if struck.was_missed => {

@@ -3,8 +3,11 @@
 use std::path::Path;
 
 use tribunal_console::problem::Problem;
+use tribunal_serve::control::ControlErrorKind;
 
-use crate::prompt::{Completer, LineReply, PromptSession};
+use super::api::{ApiRequest, ApiResult};
+use super::session::ServedSession;
+use crate::prompt::{Completer, LineReply};
 
 pub trait Console {
     /// Runs the clusters for a while, returning early if the thread is woken.
@@ -14,6 +17,8 @@ pub trait Console {
     fn execute(&mut self, line: &str) -> LineReply;
     /// Injects a fault, given as the keys of a `[[faults]]` table.
     fn strike(&mut self, keys: &str) -> LineReply;
+    /// Executes an operation of the control API. With two clusters, `cluster` must name one of them.
+    fn request(&mut self, cluster: Option<&str>, request: ApiRequest) -> ApiResult;
     fn reject_line(&mut self, why: &str) -> LineReply;
     /// Returns the next terminal prompt and its tab completer.
     fn next_prompt(&self) -> (String, Completer);
@@ -21,33 +26,41 @@ pub trait Console {
     fn save_trace(&mut self, file: &Path) -> Result<bool, String>;
 }
 
-impl Console for PromptSession {
+impl Console for ServedSession {
     fn serve(&mut self) -> Result<(), Problem> {
-        Self::serve(self);
+        self.serve_clients();
         Ok(())
     }
 
     fn ending(&self) -> Option<String> {
-        self.is_over().then(|| Self::ending(self))
+        self.prompt.is_over().then(|| self.prompt.ending())
     }
 
     fn execute(&mut self, line: &str) -> LineReply {
-        Self::execute(self, line)
+        self.prompt.execute(line)
     }
 
     fn strike(&mut self, keys: &str) -> LineReply {
-        Self::strike(self, keys)
+        self.prompt.strike(keys)
+    }
+
+    fn request(&mut self, cluster: Option<&str>, request: ApiRequest) -> ApiResult {
+        match (cluster, &mut self.control) {
+            (Some(_), _) => Err(ControlErrorKind::InvalidRequest.error("there is only one cluster, so remove the key `cluster`")),
+            (None, Some(control)) => request.execute(control, self.prompt.live_mut()),
+            (None, None) => Err(ControlErrorKind::Unavailable.error("the cluster was started without --control")),
+        }
     }
 
     fn reject_line(&mut self, why: &str) -> LineReply {
-        Self::reject_line(self, why)
+        self.prompt.reject_line(why)
     }
 
     fn next_prompt(&self) -> (String, Completer) {
-        (self.prompt(), self.completer())
+        (self.prompt.prompt(), self.prompt.completer())
     }
 
     fn save_trace(&mut self, file: &Path) -> Result<bool, String> {
-        Self::save_trace(self, file).unwrap_or(Ok(true))
+        self.prompt.save_trace(file).unwrap_or(Ok(true))
     }
 }

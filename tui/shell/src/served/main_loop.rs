@@ -30,7 +30,7 @@ pub(super) fn run(
     while !stop.load(Ordering::Relaxed) && session.ending().is_none() {
         session.serve()?;
         caller.hear();
-        print_notes(caller, "")?;
+        print_notes(caller, "");
         print_refusals(caller);
         if control.is_some_and(|control| !control.obey(session)) {
             return Ok(());

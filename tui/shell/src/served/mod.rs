@@ -1,11 +1,15 @@
 //! Connects the shell and the control port to a served cluster.
 
+pub mod api;
+mod cluster_flags;
 pub mod console;
 pub mod control;
 pub mod lines;
 mod main_loop;
+mod parent;
 mod routing;
 pub mod security;
+pub mod session;
 pub mod start;
 pub mod two;
 pub mod watch;
@@ -14,14 +18,13 @@ use std::io::Write as _;
 
 use tribunal::scenario::Scenario;
 use tribunal_console::output;
-use tribunal_console::problem::Problem;
 use tribunal_serve::Caller;
 use tribunal_serve::limits::HOST_KEYS;
 use tribunal_serve::security::MECHANISMS_KEY;
 
-/// Prints the pending notes. With two clusters, `label` identifies the cluster.
-pub fn print_notes(caller: &Caller, label: &str) -> Result<(), Problem> {
-    caller.take_notes().iter().try_for_each(|note| output::line(&format!("{label}note: {}", output::in_line(note))))
+/// Prints the pending notes to standard error. With two clusters, `label` identifies the cluster.
+pub fn print_notes(caller: &Caller, label: &str) {
+    caller.take_notes().iter().for_each(|note| output::note(&format!("{label}note: {}", output::in_line(note))));
 }
 
 /// Returns the scenario's configuration keys that have no effect on external clients.

@@ -4,8 +4,11 @@
 //! cluster has a dedicated thread (see `two`).
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use clap::Args;
+use tribunal::live::outside::Gate;
 use tribunal::live::{ClusterText, Live};
 use tribunal::scenario::Scenario;
 use tribunal::time::Timestamp;
@@ -13,17 +16,21 @@ use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::remote::RemoteSender;
 use tribunal_console::{output, source};
+use tribunal_serve::application::Watched;
+use tribunal_serve::control::ClusterControl;
 use tribunal_serve::security::ControlToken;
 use tribunal_serve::{AddressError, Advertised, Caller, Listen, OpenError, Opened};
 
+use super::cluster_flags::ClusterFlags;
 use super::console::Console;
 use super::control::Control;
 use super::lines::ConsoleLines;
 use super::main_loop::{self, Viewer, end_on_signal};
 use super::security::{self, SecurityOptions};
+use super::session::ServedSession;
 use super::two::TwoClusters;
 use super::watch::{LiveView, LiveViewer, Tap};
-use super::without_effect;
+use super::{parent, without_effect};
 use crate::pair::thread::{LineEnd, start_both};
 use crate::pair::{self, ClusterAddress};
 use crate::prompt::PromptSession;
@@ -33,7 +40,7 @@ use crate::prompt::PromptSession;
 pub struct ServeOptions {
     /// The port of the first broker. The other brokers use consecutive ports. If you specify 0, each broker gets a free port. The
     /// port numbers of a second cluster are 100 higher unless you specify a port for each cluster, as in 9092,9192.
-    #[arg(long, default_value = "9092", value_delimiter = ',')]
+    #[arg(long, default_value = "9092", default_value_if("fixture", "true", "0"), value_delimiter = ',')]
     port: Vec<u16>,
     /// The address to listen on, which is also advertised to clients.
     #[arg(long, default_value = "127.0.0.1")]
@@ -44,13 +51,18 @@ pub struct ServeOptions {
     #[arg(long, value_name = "HOST:PORT")]
     advertise: Vec<Advertised>,
     #[command(flatten)]
+    cluster: ClusterFlags,
+    #[command(flatten)]
     security: SecurityOptions,
     /// Do not read commands from standard input.
     #[arg(long)]
     no_prompt: bool,
-    /// Accept JSON commands from programs on this port of 127.0.0.1 (0 selects a free port), or on a Unix socket at this path.
+    /// Exit when the parent process dies, and do not read commands from standard input.
+    #[arg(long)]
+    exit_with_parent: bool,
+    /// Offer the JSON control API on this port of 127.0.0.1 (0 selects a free port), or on a Unix socket at this path.
     /// With --tls or --passwords, each request must contain the token from the file DIRECTORY/control.token.
-    #[arg(long, value_name = "PORT|FILE")]
+    #[arg(long, value_name = "PORT|FILE", default_value_if("fixture", "true", "0"))]
     control: Option<String>,
     /// Save the session to this file, so that `tribunal replay` can rerun it without the clients.
     #[arg(long, value_name = "FILE")]
@@ -76,11 +88,11 @@ impl ServeOptions {
         let channel = RemoteSender::new();
         let tap = live.map(|_| channel.0.clone());
         let (mut session, opened) = self.open(scenario.as_ref(), &address, tribunal_serve::now(), None, tap)?;
-        session.protect(paths);
-        let started = (session.live_mut().now(), session.live_mut().wall());
+        session.prompt.protect(paths);
+        let started = (session.live().now(), session.live().wall());
         let front = live.map_or(Front::Prompt(viewer), |viewer| Front::View(LiveView { viewer, channel, started }));
         let ended = self.attend(&mut session, &opened.caller, &[("", &opened)], self.security.folder().cloned().as_slice(), front);
-        finish_recording(&mut session, self.session.as_deref())?;
+        finish_recording(&mut session, self.session.as_deref(), self.has_prompt())?;
         ended
     }
 
@@ -98,7 +110,7 @@ impl ServeOptions {
             let (options, paths) = (of_cluster(&scenario.name), paths.clone());
             move |end: LineEnd| {
                 let (mut session, opened) = options.open(Some(&scenario), &address, now, Some(end), None)?;
-                session.protect(paths);
+                session.prompt.protect(paths);
                 Ok((session, opened))
             }
         });
@@ -114,10 +126,18 @@ impl ServeOptions {
             Front::Prompt(viewer),
         );
         for cluster in &two.clusters {
-            let file = file_of(&cluster.name);
-            cluster.ask(move |session| finish_recording(session, file.as_deref()))??;
+            let (file, has_prompt) = (file_of(&cluster.name), self.has_prompt());
+            cluster.ask(move |session| finish_recording(session, file.as_deref(), has_prompt))??;
         }
         ended
+    }
+
+    fn exits_with_parent(&self) -> bool {
+        self.exit_with_parent || self.cluster.fixture
+    }
+
+    fn has_prompt(&self) -> bool {
+        !self.no_prompt && !self.exits_with_parent()
     }
 
     /// Declares the files that do not belong to one cluster.
@@ -134,27 +154,33 @@ impl ServeOptions {
     /// Starts a cluster and opens its brokers' ports. `line` is the link to the other cluster, if there are two clusters. `tap` receives all events.
     fn open(
         &self,
-        scenario: Option<&Scenario>,
+        given: Option<&Scenario>,
         address: &ClusterAddress,
         now: Timestamp,
         line: Option<LineEnd>,
         tap: Option<RemoteSender>,
-    ) -> Result<(PromptSession, Opened), Problem> {
+    ) -> Result<(ServedSession, Opened), Problem> {
+        let options = self.cluster.options();
+        let changed = options.apply(given)?;
+        let scenario = changed.as_ref();
         let (cluster, left_out) = ClusterText::served(scenario, now)?;
         let (cluster, protection) = self.security.apply(cluster, scenario)?;
         let mut live = Live::start_cluster(self.seed, cluster)?;
+        options.create_topics(&mut live).map_err(|error| Problem::new(error.message))?;
         if let Some(file) = &self.session {
             live.record_session(file).map_err(Problem::new)?;
         }
         let label = scenario.filter(|_| line.is_some()).map(|scenario| format!("{}: ", scenario.name)).unwrap_or_default();
         let listen = Listen { host: &self.host, port: address.port, advertised: address.advertised.as_ref() };
-        let started = live.now();
+        let (started, mut monitor) = (live.now(), None);
         let opened = tribunal_serve::open_protected(&mut live, listen, protection.as_ref(), |mut host| {
             line.into_iter().for_each(|line| line.connect(&mut host, started));
-            match tap {
-                Some(view) => Box::new(Tap::new(host, view)),
-                None => Box::new(host),
+            if self.control.is_none() {
+                return tapped(host, tap);
             }
+            let (watched, _) = Watched::new(host);
+            monitor = Some(watched.monitor());
+            tapped(watched, tap)
         });
         let (opened, protected) = opened.map_err(|error| match error {
             OpenError::Security(_) | OpenError::Address(AddressError::Unresolved { .. } | AddressError::OtherCount { .. }) => {
@@ -164,22 +190,22 @@ impl ServeOptions {
                 Problem::with_help(format!("{label}{error}"), "choose a different port with --port")
             }
         })?;
+        // Programs read the `control:` and `ready:` lines from standard output, so everything else goes to standard error.
         if !left_out.is_empty() {
-            output::line(&format!(
-                "{label}The scenario's clients ({}) are not started, because your clients replace them.",
-                left_out.join(", ")
-            ))?;
+            let names = left_out.join(", ");
+            output::note(&format!("{label}The scenario's clients ({names}) are not started, because your clients replace them."));
         }
         for key in scenario.into_iter().flat_map(without_effect) {
-            output::line(&format!("{label}warning: this Kafka setting has no effect in the simulator: {key}"))?;
+            output::note(&format!("{label}warning: this Kafka setting has no effect in the simulator: {key}"));
         }
         if let Some(warning) = security::warning(&protected, &live, &self.host).filter(|_| opened.endpoints.is_public()) {
-            output::line(&format!("{label}{warning}"))?;
+            output::note(&format!("{label}{warning}"));
         }
         if let Some(protection) = &protection {
-            output::line(&format!("{label}{}", security::described(&protected, &protection.folder)))?;
+            output::note(&format!("{label}{}", security::described(&protected, &protection.folder)));
         }
-        Ok((PromptSession::of(live), opened))
+        let control = monitor.map(|monitor| ClusterControl::new(monitor, given.cloned(), "the cluster's bootstrap servers"));
+        Ok((ServedSession { prompt: PromptSession::of(live), control }, opened))
     }
 
     /// Announces that the clusters are ready, and then executes commands until the program exits. Each cluster is paired with the
@@ -193,6 +219,13 @@ impl ServeOptions {
         front: Front,
     ) -> Result<ExitVerdict, Problem> {
         let stop = end_on_signal(caller)?;
+        if self.exits_with_parent() {
+            let (stop, caller) = (Arc::clone(&stop), caller.clone());
+            parent::watch(move || {
+                stop.store(true, Ordering::Relaxed);
+                caller.call();
+            });
+        }
         // Open the control port before printing the `ready:` line, which scripts wait for.
         let token = (!folders.is_empty()).then(ControlToken::generate);
         let control = self.control.as_deref().map(|address| Control::open(address, token.clone(), caller)).transpose()?;
@@ -200,7 +233,7 @@ impl ServeOptions {
             for (token, folder) in token.as_ref().into_iter().cycle().zip(folders) {
                 token.save(folder).map_err(Problem::new)?;
                 let file = ControlToken::path(folder).display().to_string();
-                output::line(&format!("security: control requests must contain the token in {}", output::shown(&file)))?;
+                output::note(&format!("security: control requests must contain the token in {file}"));
             }
             output::line(&format!("control: {}", output::shown(&control.address)))?;
         }
@@ -210,7 +243,7 @@ impl ServeOptions {
             (Front::View(view), [(_, opened), ..]) => view.run(console, opened, &stop, control.as_ref())?,
             (Front::View(_), []) => {}
             (Front::Prompt(viewer), _) => {
-                let mut lines = if self.no_prompt { ConsoleLines::none() } else { ConsoleLines::read(caller, console) };
+                let mut lines = if self.has_prompt() { ConsoleLines::read(caller, console) } else { ConsoleLines::none() };
                 main_loop::run(console, caller, &stop, control.as_ref(), &mut lines, viewer)?;
             }
         }
@@ -218,10 +251,21 @@ impl ServeOptions {
     }
 }
 
-/// Finishes the `--session` file and prints where it was saved.
-fn finish_recording(session: &mut PromptSession, file: Option<&Path>) -> Result<(), Problem> {
-    match (file, session.finish_recording()) {
-        (Some(file), Some(recorded)) => output::line(&source::saved_session(file, recorded.map_err(Problem::new)?)),
-        _ => Ok(()),
+/// Returns `gate`, which also sends its events to `tap` if that is set.
+fn tapped(gate: impl Gate + 'static, tap: Option<RemoteSender>) -> Box<dyn Gate> {
+    match tap {
+        Some(view) => Box::new(Tap::new(gate, view)),
+        None => Box::new(gate),
     }
+}
+
+/// Finishes the `--session` file and prints where it was saved. With a prompt, that message is the response to `quit`.
+fn finish_recording(session: &mut ServedSession, file: Option<&Path>, has_prompt: bool) -> Result<(), Problem> {
+    let (Some(file), Some(recorded)) = (file, session.prompt.finish_recording()) else { return Ok(()) };
+    let message = source::saved_session(file, recorded.map_err(Problem::new)?);
+    if has_prompt {
+        return output::line(&message);
+    }
+    output::note(&message);
+    Ok(())
 }

@@ -3,23 +3,18 @@
 use std::path::Path;
 
 use crate::prompt::{AfterLine, Completer, LineReply, PromptSession};
-use tribunal::live::Live;
 use tribunal_console::problem::Problem;
+use tribunal_serve::control::ControlErrorKind;
 
+use super::api::{ApiRequest, ApiResult};
 use super::console::Console;
 use super::routing::{Route, Router};
 use super::{print_notes, print_refusals};
 use crate::pair::labelled;
 use crate::pair::thread::{ClusterThread, Hosted, rest};
 
-impl Hosted for PromptSession {
-    fn live(&mut self) -> &mut Live {
-        self.live_mut()
-    }
-}
-
-pub struct TwoClusters {
-    pub clusters: [ClusterThread<PromptSession>; 2],
+pub struct TwoClusters<S> {
+    pub clusters: [ClusterThread<S>; 2],
     router: Router,
     /// The index of the cluster that received the last line.
     last: usize,
@@ -29,21 +24,24 @@ pub struct TwoClusters {
     beginning: String,
 }
 
-impl TwoClusters {
-    pub fn of(clusters: [ClusterThread<PromptSession>; 2]) -> Self {
+impl<S: Hosted> TwoClusters<S> {
+    pub fn of(clusters: [ClusterThread<S>; 2]) -> Self {
         let names = clusters.each_ref().map(|cluster| cluster.name.clone());
         let bootstraps = clusters.each_ref().map(|cluster| cluster.opened.bootstrap.clone());
         Self { clusters, router: Router { names, bootstraps }, last: 0, is_continued: false, beginning: String::new() }
     }
 
-    fn cluster(&self, index: usize) -> &ClusterThread<PromptSession> {
+    fn cluster(&self, index: usize) -> &ClusterThread<S> {
         let [first, second] = &self.clusters;
         if index == 0 { first } else { second }
     }
 
     /// Sends `text` to one cluster. Returns the reply and whether the cluster expects more input for the same command.
     fn tell(&self, index: usize, text: String, run: fn(&mut PromptSession, &str) -> LineReply) -> (LineReply, bool) {
-        let replied = self.cluster(index).ask(move |session| (run(session, &text), session.is_within_command()));
+        let replied = self.cluster(index).ask(move |state| {
+            let prompt = &mut state.session().prompt;
+            (run(prompt, &text), prompt.is_within_command())
+        });
         replied.unwrap_or_else(|_| (refusal(format!("cluster {} has stopped", self.router.name(index))), false))
     }
 
@@ -79,11 +77,11 @@ fn refusal(text: String) -> LineReply {
     LineReply { text, is_error: true, next: AfterLine::Continue }
 }
 
-impl Console for TwoClusters {
+impl<S: Hosted> Console for TwoClusters<S> {
     fn serve(&mut self) -> Result<(), Problem> {
         rest();
         for cluster in &self.clusters {
-            print_notes(&cluster.opened.caller, &format!("{}: ", cluster.name))?;
+            print_notes(&cluster.opened.caller, &format!("{}: ", cluster.name));
             print_refusals(&cluster.opened.caller);
         }
         Ok(())
@@ -93,7 +91,7 @@ impl Console for TwoClusters {
         let cluster = self.clusters.iter().find(|cluster| cluster.is_over())?;
         Some(labelled(
             &cluster.name,
-            &cluster.ask(|session| session.ending()).unwrap_or_else(|_| "the cluster has stopped".to_owned()),
+            &cluster.ask(|state| state.session().prompt.ending()).unwrap_or_else(|_| "the cluster has stopped".to_owned()),
         ))
     }
 
@@ -130,6 +128,15 @@ impl Console for TwoClusters {
         self.router.route_fault(keys).map_or_else(refusal, |each| self.tell_each(each, PromptSession::strike, false))
     }
 
+    fn request(&mut self, cluster: Option<&str>, request: ApiRequest) -> ApiResult {
+        let Some(named) = self.clusters.iter().find(|it| Some(it.name.as_str()) == cluster) else {
+            let [west, east] = &self.router.names;
+            return Err(ControlErrorKind::InvalidRequest.error(format!("the key `cluster` must be `{west}` or `{east}`")));
+        };
+        let result = named.ask(move |state| state.session().request(None, request));
+        result.unwrap_or_else(|_| Err(ControlErrorKind::Unavailable.error(format!("cluster {} has stopped", named.name))))
+    }
+
     fn reject_line(&mut self, why: &str) -> LineReply {
         let (reply, is_continued) = self.tell(self.last, why.to_owned(), PromptSession::reject_line);
         self.is_continued = is_continued;
@@ -138,17 +145,17 @@ impl Console for TwoClusters {
     }
 
     fn next_prompt(&self) -> (String, Completer) {
-        let (prompt, _) = self.cluster(self.last).ask(|session| session.next_prompt()).unwrap_or_default();
+        let (prompt, _) = self.cluster(self.last).ask(|state| state.session().next_prompt()).unwrap_or_default();
         let completers = self
             .clusters
             .iter()
-            .map(|cluster| (cluster.name.clone(), cluster.ask(|session| session.completer()).unwrap_or_default()));
+            .map(|cluster| (cluster.name.clone(), cluster.ask(|state| state.session().prompt.completer()).unwrap_or_default()));
         (if self.beginning.is_empty() { prompt } else { ">".to_owned() }, Completer::of_clusters(completers))
     }
 
     fn save_trace(&mut self, file: &Path) -> Result<bool, String> {
         let file = file.to_owned();
-        let saved = self.cluster(self.last).ask(move |session| Console::save_trace(session, &file));
+        let saved = self.cluster(self.last).ask(move |state| state.session().save_trace(&file));
         saved.unwrap_or_else(|_| Err("the cluster has stopped".to_owned()))
     }
 }

@@ -10,11 +10,9 @@ mod report;
 mod two;
 mod user;
 
-use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::PathBuf;
-use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::time::Duration as Wait;
 
@@ -28,11 +26,16 @@ use tribunal::time::{Duration, Timestamp};
 use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason, Requirements, Verdict};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{output, source};
-use tribunal_serve::application::{Seen, TopicRecords, Watched};
+use tribunal_serve::application::{TopicRecords, Watched};
+use tribunal_serve::control::ClusterControl;
+use tribunal_serve::security::ControlToken;
 use tribunal_serve::{Advertised, Caller, Listen, Opened};
 
 use crate::pair::thread::LineEnd;
 use crate::pair::{self, ClusterAddress};
+use crate::prompt::PromptSession;
+use crate::served::control::Control;
+use crate::served::session::ServedSession;
 use crate::served::{print_refusals, without_effect};
 use answers::HarmedAnswers;
 use expected::{ExpectedCount, ExpectedPairs, ExpectedValues, LastValues};
@@ -42,7 +45,8 @@ use two::TwoTests;
 /// Run your application against a simulated cluster, inject the faults of a scenario, and check what happened to the application's
 /// records.
 ///
-/// The application receives the broker addresses in KAFKA_BOOTSTRAP_SERVERS and BOOTSTRAP_SERVERS. The exit status is 0 if the
+/// The application receives the broker addresses in KAFKA_BOOTSTRAP_SERVERS and BOOTSTRAP_SERVERS, and the address of the control
+/// API in TRIBUNAL_CONTROL. The exit status is 0 if the
 /// application succeeded, no record was lost, duplicated, reordered, skipped or left unread, no transaction was left open, and
 /// every fault fired.
 #[derive(Args, Clone, Debug)]
@@ -139,13 +143,13 @@ struct Round {
 
 /// The state of a cluster while the application runs.
 struct UnderTest {
-    live: Live,
+    session: ServedSession,
     caller: Caller,
-    seen: Rc<RefCell<Seen>>,
     answers: Vec<HarmedAnswers>,
     /// The environment variables that tell the application how to connect. Each name starts with `KAFKA_`.
     variables: Vec<(&'static str, OsString)>,
-    _folder: Option<user::UserFolder>,
+    /// The credentials, if the cluster is secured.
+    folder: Option<user::UserFolder>,
 }
 
 /// The verdict for one cluster.
@@ -169,16 +173,29 @@ impl UnderTest {
         self.variables.iter().map(|(name, value)| (variable_of(cluster, name), value.clone())).collect()
     }
 
+    fn parts(&mut self) -> (&mut Live, &ClusterControl) {
+        (self.session.prompt.live_mut(), self.session.control.as_ref().expect("a tested cluster always has a control API"))
+    }
+
+    fn end_of_command(&mut self) {
+        self.parts().1.seen().borrow_mut().end_of_command();
+    }
+
     /// Keeps the cluster running briefly after the application has exited.
     fn settle(&mut self, end: &ApplicationExit) {
-        self.live.wait(SETTLING);
+        let (live, control) = self.parts();
+        live.wait(SETTLING);
+        if *end == ApplicationExit::Interrupted {
+            return;
+        }
         // Child processes that the application left running may still have work to finish.
         for _ in 0..FAREWELL.1 {
-            if *end == ApplicationExit::Interrupted || self.seen.borrow().connected.iter().all(BTreeSet::is_empty) {
+            if control.seen().borrow().connected.iter().all(BTreeSet::is_empty) {
                 break;
             }
-            self.live.wait(FAREWELL.0);
+            live.wait(FAREWELL.0);
         }
+        control.settle(live);
     }
 }
 
@@ -232,23 +249,26 @@ impl Test {
     ) -> Result<bool, Problem> {
         let start = (round, tribunal_serve::now(), head_start(scenario.into_iter(), round.seed));
         let (mut under, Opened { caller, bootstrap, .. }) = self.begin(scenario, address, start, None)?;
-        let mut application = self.start_command(&bootstrap, under.variables_as("kafka"), caller.clone(), interrupt)?;
+        let (variables, is_secured) = (under.variables_as("kafka"), under.folder.is_some());
+        let (mut application, control) = self.start_command((&bootstrap, is_secured), variables, &caller, interrupt)?;
         let (end, took) = loop {
-            under.live.serve();
+            under.session.serve_clients();
             caller.hear();
+            // The test ends with the application, so `quit` has no effect.
+            control.obey(&mut under.session);
             print_refusals(&caller);
             if let Some(end) = application.end() {
                 break end;
             }
-            if under.live.is_over() {
+            if under.session.live().is_over() {
                 return Err(Problem::new("the simulated cluster reached the maximum duration of a run"));
             }
         };
-        under.seen.borrow_mut().end_of_command();
+        under.end_of_command();
         under.settle(&end);
         let told = self.judge(&mut under, (scenario, wanted), Vec::new(), (round.seed, end, took));
         output::line(&if self.json { told.json.to_string() } else { format!("{}\n{}", told.rows, told.verdict.conclusion()) })?;
-        self.keep(&mut under.live, round, told.verdict.failures.is_empty())?;
+        self.keep(under.session.live(), round, told.verdict.failures.is_empty())?;
         Ok(told.verdict.failures.is_empty())
     }
 
@@ -272,33 +292,42 @@ impl Test {
         let (mut watched_by, started) = (None, live.now());
         let gate = |mut host: tribunal_serve::Host| -> Box<dyn Gate> {
             line.into_iter().for_each(|line| line.connect(&mut host, started));
-            let (watched, seen) = Watched::new(host);
-            watched_by = Some(seen);
+            let (watched, _) = Watched::new(host);
+            watched_by = Some(watched.monitor());
             Box::new(watched)
         };
         let listen = Listen { host: "127.0.0.1", port: address.port, advertised: address.advertised.as_ref() };
         let protection = folder.as_ref().map(|folder| &folder.protection);
         let (opened, protected) =
             tribunal_serve::open_protected(&mut live, listen, protection, gate).map_err(|error| Problem::new(error.to_string()))?;
-        let seen = watched_by.ok_or_else(|| Problem::new("internal error: the cluster started without an observer"))?;
-        let mut answers = answers::of_scenario(scenario);
-        answers.extend(answers::strike(&mut live, &self.answer)?);
+        let monitor = watched_by.ok_or_else(|| Problem::new("internal error: the cluster started without an observer"))?;
+        let cluster = scenario.filter(|_| self.second.is_some()).map_or("kafka", |scenario| &scenario.name);
+        let mut control = ClusterControl::new(monitor, scenario.cloned(), &variable_of(cluster, "KAFKA_BOOTSTRAP_SERVERS"));
+        let injected = answers::strike(&mut live, &self.answer)?;
+        injected.iter().for_each(|answer| control.name_fault(usize::from(answer.fault.0), &answer.text));
+        let answers = answers::of_scenario(scenario).into_iter().chain(injected).collect();
         let mut variables = vec![("KAFKA_BOOTSTRAP_SERVERS", opened.bootstrap.clone().into())];
         variables.extend(folder.iter().flat_map(|folder| self.user.variables(folder, &protected, live.world())));
-        Ok((UnderTest { live, caller: opened.caller.clone(), seen, answers, variables, _folder: folder }, opened))
+        let session = ServedSession { prompt: PromptSession::of(live), control: Some(control) };
+        Ok((UnderTest { session, caller: opened.caller.clone(), answers, variables, folder }, opened))
     }
 
-    /// Starts the application with `variables` and `BOOTSTRAP_SERVERS` in its environment. `caller` is woken when the application
-    /// exits.
+    /// Opens the control port, and starts the application with `variables`, `BOOTSTRAP_SERVERS` and `TRIBUNAL_CONTROL` in its
+    /// environment. `caller` is woken when the application sends a control request or exits.
     fn start_command(
         &self,
-        bootstrap: &str,
+        (bootstrap, is_secured): (&str, bool),
         mut variables: Vec<(String, OsString)>,
-        caller: Caller,
+        caller: &Caller,
         interrupt: &Interrupt,
-    ) -> Result<ApplicationProcess, Problem> {
+    ) -> Result<(ApplicationProcess, Control), Problem> {
+        let token = is_secured.then(ControlToken::generate);
+        variables.extend(token.as_ref().map(|token| ("TRIBUNAL_CONTROL_TOKEN".to_owned(), token.secret().into())));
+        let control = Control::open("0", token, caller)?;
+        variables.push(("TRIBUNAL_CONTROL".to_owned(), control.address.clone().into()));
         variables.push(("BOOTSTRAP_SERVERS".to_owned(), bootstrap.into()));
-        ApplicationProcess::start(&self.command, variables, Wait::from_secs(self.timeout), self.json, (caller, interrupt))
+        let limit = Wait::from_secs(self.timeout);
+        Ok((ApplicationProcess::start(&self.command, variables, limit, self.json, (caller.clone(), interrupt))?, control))
     }
 
     /// Returns the requirements that the options specify for one cluster.
@@ -322,19 +351,19 @@ impl Test {
         across: Vec<InputElsewhere>,
         (seed, end, took): (u64, ApplicationExit, Wait),
     ) -> ClusterVerdict {
-        let (effects, mut answers) = (under.live.fault_effects(), std::mem::take(&mut under.answers));
+        let (mut answers, notes) = (std::mem::take(&mut under.answers), under.caller.take_notes());
+        let (live, control) = under.parts();
+        let effects = live.fault_effects();
         for answer in &mut answers {
             answer.count = effects.get(usize::from(answer.fault.0)).map_or(0, |fault| fault.effect.answers());
         }
-        let seen = under.seen.borrow();
-        let cluster = scenario.filter(|_| self.second.is_some()).map_or("kafka", |scenario| &scenario.name);
-        let address = variable_of(cluster, "KAFKA_BOOTSTRAP_SERVERS");
-        let mut verdict = seen.verdict(&under.live, (scenario, &self.answer), &address, &self.requirements(wanted, across));
+        let mut verdict = control.verdict(live, &self.requirements(wanted, across));
+        let seen = control.seen().borrow();
         if !end.is_success() {
             let summary = if end == ApplicationExit::Interrupted { "the test was interrupted" } else { "the application failed" };
             verdict.fail_first(FailureReason::new("command", FailureKind::ApplicationFailed, summary));
         }
-        verdict.warnings.extend(under.caller.take_notes());
+        verdict.warnings.extend(notes);
         let connected = seen.connected.iter().flatten().cloned().collect::<Vec<_>>().join(", ");
         if !connected.is_empty() {
             verdict.warnings.push(format!(
@@ -344,7 +373,7 @@ impl Test {
         }
         let keys = scenario.into_iter().flat_map(without_effect);
         verdict.warnings.extend(keys.map(|key| format!("this Kafka setting has no effect in the simulator: {key}")));
-        let (findings, account) = (seen.applications.findings(under.live.names()), seen.applications.summary());
+        let (findings, account) = (seen.applications.findings(live.names()), seen.applications.summary());
         let report =
             report::TestReport { verdict: &verdict, findings, account, answers, refusals: seen.refusals.counted(), end, took };
         ClusterVerdict { rows: report.rows(), json: report.json(seed), verdict }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use serde_json::{Map, Value, json};
-use tribunal::live::Live;
 use tribunal::scenario::Scenario;
 use tribunal::{FailureKind, FailureReason, Verdict};
 use tribunal_console::problem::Problem;
@@ -16,10 +15,12 @@ use super::{ClusterVerdict, InputElsewhere, Round, Test, UnderTest};
 use crate::pair::thread::{ClusterThread, Hosted, LineEnd, rest, start_both};
 use crate::pair::{self, ClusterAddress, file_of};
 use crate::served::print_refusals;
+use crate::served::session::ServedSession;
+use crate::served::two::TwoClusters;
 
 impl Hosted for UnderTest {
-    fn live(&mut self) -> &mut Live {
-        &mut self.live
+    fn session(&mut self) -> &mut ServedSession {
+        &mut self.session
     }
 }
 
@@ -68,10 +69,11 @@ impl TwoTests {
         let starts = self.parts.clone().map(|part| {
             move |end: LineEnd| part.test.begin(Some(&part.scenario), &part.address, (round, now, head_start), Some(end))
         });
-        let clusters = start_both(&self.pair, starts)?;
-        let (end, took) = self.run_command(&clusters, interrupt)?;
+        let mut two = TwoClusters::of(start_both(&self.pair, starts)?);
+        let (end, took) = self.run_command(&mut two, interrupt)?;
+        let clusters = two.clusters;
         for cluster in &clusters {
-            cluster.ask(|under| under.seen.borrow_mut().end_of_command())?;
+            cluster.ask(UnderTest::end_of_command)?;
         }
         for cluster in &clusters {
             let end = end.clone();
@@ -88,25 +90,29 @@ impl TwoTests {
         }
         let is_met = self.print(&clusters, &told, round.seed)?;
         for (cluster, part) in clusters.iter().zip(self.parts.clone()) {
-            cluster.ask(move |under| part.test.keep(&mut under.live, round, is_met))??;
+            cluster.ask(move |under| part.test.keep(under.session.live(), round, is_met))??;
         }
         Ok(is_met)
     }
 
     fn run_command(
         &self,
-        clusters: &[ClusterThread<UnderTest>; 2],
+        two: &mut TwoClusters<UnderTest>,
         interrupt: &Interrupt,
     ) -> Result<(ApplicationExit, std::time::Duration), Problem> {
-        let [first, _] = clusters;
-        let mut own = first.ask(|under| under.variables_as("kafka"))?;
-        for cluster in clusters {
+        let [first, _] = &two.clusters;
+        let (mut own, mut is_secured) = (first.ask(|under| under.variables_as("kafka"))?, false);
+        for cluster in &two.clusters {
+            is_secured |= cluster.ask(|under| under.folder.is_some())?;
             let name = cluster.name.clone();
             own.extend(cluster.ask(move |under| under.variables_as(&name))?);
         }
-        let mut application = self.whole.start_command(&first.opened.bootstrap, own, Caller::of_this_thread(), interrupt)?;
+        let (mut application, control) =
+            self.whole.start_command((&first.opened.bootstrap, is_secured), own, &Caller::of_this_thread(), interrupt)?;
         loop {
             rest();
+            control.obey(two);
+            let clusters = &two.clusters;
             clusters.iter().for_each(|cluster| print_refusals(&cluster.opened.caller));
             if let Some(end) = application.end() {
                 return Ok(end);
@@ -123,7 +129,11 @@ impl TwoTests {
         let from = if index == 0 { east } else { west };
         let input = |each: &ExpectedPairs| {
             let topic = topic_of(&each.from).to_owned();
-            Ok((from.ask(move |under| under.seen.borrow().applications.records(under.live.names(), &topic))?, each.clone()))
+            let records = from.ask(move |under| {
+                let (live, control) = under.parts();
+                control.seen().borrow().applications.records(live.names(), &topic)
+            });
+            Ok((records?, each.clone()))
         };
         self.across.iter().filter(|(source, _)| *source != index).map(|(_, each)| input(each)).collect()
     }

@@ -192,9 +192,16 @@ impl Applications {
     }
 
     /// Returns the partitions of all topics that have not been deleted. A recreated topic counts as a different topic.
-    fn partitions(&self) -> impl Iterator<Item = TopicPartition> {
+    pub fn partitions(&self) -> impl Iterator<Item = TopicPartition> {
         let ledgers = self.checks.state.ledger.data_partitions();
         ledgers.filter(|ledger| !ledger.is_deleted).map(|ledger| ledger.partition)
+    }
+
+    /// Returns the number of committed records in a range of offsets, excluding transaction markers and the records of aborted or
+    /// open transactions.
+    #[must_use]
+    pub fn readable_count(&self, partition: TopicPartition, offsets: std::ops::Range<Offset>) -> u64 {
+        readable(&self.checks, partition, offsets).count() as u64
     }
 
     fn is_deleted(&self, topic: TopicId) -> bool {

@@ -1,0 +1,96 @@
+//! Injects and ends the faults of a test.
+
+use serde::Serialize;
+use tribunal::event::FaultIndex;
+use tribunal::ids::ProcessId;
+use tribunal::live::Live;
+use tribunal::scenario::{AnswerSpec, Document, FaultAction, When};
+use tribunal::time::Duration;
+
+use super::condition::is_in_service;
+use super::{ClusterControl, ControlError, ControlErrorKind};
+
+/// The time limit for a server to shut down, or to be back in service after a restart.
+const SERVER_TIME_MAX: Duration = Duration::from_secs(60);
+/// The actions that last until `heal-after` has elapsed.
+const HEALED: [&str; 7] = ["cut", "loss", "delay", "duplicate", "clock-drift", "revoke", "token-outage"];
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct InjectedFault {
+    /// The fault's number, for [`ClusterControl::heal`].
+    pub id: usize,
+    /// The names of the processes that the fault hit. The list is empty if the fault waits for an event.
+    pub targets: Vec<String>,
+}
+
+impl ClusterControl {
+    /// Injects a fault with the keys of a `[[faults]]` table, except `at`. Unless the fault has `after`, the method returns after the
+    /// fault has fired and a server that it shuts down or restarts has reached its new state. A fault without a duration lasts until
+    /// [`ClusterControl::heal`] is called.
+    ///
+    /// Returns an error if the fault is invalid or its target matches no process.
+    pub fn inject(&mut self, live: &mut Live, fault: Document) -> Result<InjectedFault, ControlError> {
+        let (text, ends_by) = (fault.one_line(), missing_duration_key(&fault));
+        let struck = live.inject(fault, ends_by).map_err(|error| ControlErrorKind::InvalidFault.error(error.to_string()))?;
+        let spec = live.fault_specs().into_iter().nth(struck.number);
+        if spec.is_some() {
+            self.name_fault(struck.number, &text);
+        }
+        if struck.was_missed {
+            return Err(ControlErrorKind::InvalidFault.error(format!(
+                "the fault's target matches no process: {text} (a role must be filled when the fault fires; add `after` to wait for \
+                 an event)"
+            )));
+        }
+        self.open_faults.extend(ends_by.map(|_| struck.number));
+        let hit = struck.matched.concat();
+        let is_back = |live: &Live| hit.iter().all(|it| !matches!(it, ProcessId::Broker(broker) if !is_in_service(live, broker.0)));
+        let is_complete = match spec.filter(|spec| matches!(spec.when, When::At(_))).map(|spec| spec.action) {
+            Some(FaultAction::ShutDown { .. }) => live.wait_for_end(&hit, SERVER_TIME_MAX),
+            Some(FaultAction::Restart { .. }) => live.wait_until(SERVER_TIME_MAX, is_back),
+            _ => true,
+        };
+        if !is_complete {
+            let why =
+                format!("the fault `{text}` fired but did not complete within {SERVER_TIME_MAX}; is the controller reachable?");
+            return Err(ControlErrorKind::Timeout.error(why));
+        }
+        Ok(InjectedFault { id: struck.number, targets: hit.into_iter().map(|process| live.name_of(process)).collect() })
+    }
+
+    /// Sets the description under which the verdict mentions a fault.
+    pub fn name_fault(&mut self, number: usize, text: &str) {
+        self.fault_texts.insert(number, text.to_owned());
+    }
+
+    /// Ends one fault that has no duration, or all such faults that have fired. Returns an error if `id` is not such a fault.
+    pub fn heal(&mut self, live: &mut Live, id: Option<usize>) -> Result<(), ControlError> {
+        let fired = self.seen().borrow().applications.summary().activity.fired;
+        let has_fired = |number: &usize| u16::try_from(*number).is_ok_and(|number| fired.contains(&FaultIndex(number)));
+        let active = self.open_faults.iter().copied().filter(has_fired);
+        let ended: Vec<usize> = active.filter(|number| id.is_none_or(|id| id == *number)).collect();
+        if let Some(id) = id.filter(|_| ended.is_empty()) {
+            return Err(ControlErrorKind::InvalidFault.error(format!(
+                "fault {id} cannot be healed: expected an active pause or link fault that has no duration (to bring back a crashed \
+                 broker, restart it)"
+            )));
+        }
+        for number in ended {
+            self.open_faults.remove(&number);
+            live.end_fault(number);
+        }
+        Ok(())
+    }
+}
+
+/// Returns the key for the duration of a fault that has a lasting effect but does not state when it ends.
+fn missing_duration_key(fault: &Document) -> Option<&'static str> {
+    let is_endless = |key| fault.string(key).is_some_and(|text| AnswerSpec::read(text).is_ok_and(|spec| spec.times.is_none()));
+    match () {
+        () if ["heal", "heal-after", "resume-after"].into_iter().any(|key| fault.has(key)) => None,
+        () if fault.has("pause") => Some("resume-after"),
+        () if HEALED.into_iter().any(|key| fault.has(key)) || is_endless("response") => Some("heal-after"),
+        () => None,
+    }
+}

@@ -1,0 +1,143 @@
+//! The operations that a test performs on a served cluster: inspecting it, waiting for conditions, injecting faults and asking for
+//! a verdict. [`Served`](crate::Served) offers them to Rust, and the program's control port offers them as JSON.
+//!
+//! Invariant: inspecting the cluster sends no request to it. An inspection therefore responds immediately, even while brokers are
+//! down, and it does not appear in the trace.
+//!
+//! * `state` reads brokers, partitions and records, and `groups` tracks the consumer groups.
+//! * `condition` parses and evaluates the conditions that a test can wait for.
+//! * `topics` creates topics, `faults` injects and ends faults, and `outage` defines the standard outages.
+//! * `verdict` evaluates what the clients have done.
+
+mod condition;
+mod faults;
+mod groups;
+mod outage;
+mod state;
+mod topics;
+mod verdict;
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use tribunal::config::{BrokerConfig, nearest};
+use tribunal::live::Live;
+use tribunal::scenario::Scenario;
+
+use crate::Endpoints;
+use crate::application::Seen;
+use crate::host::holds::Holds;
+
+pub use condition::Condition;
+pub use faults::InjectedFault;
+pub(crate) use groups::Groups;
+pub use groups::{AssignedPartition, GroupDescription, GroupMember, GroupOffset};
+pub use outage::Outage;
+pub use state::{BrokerDescription, Isolation, PartitionDescription, TopicRecord};
+pub(crate) use topics::create_internal_topics;
+pub use topics::{TopicOptions, create_topic};
+
+/// The shared state that a [`Watched`](crate::application::Watched) host keeps up to date.
+#[derive(Debug)]
+pub struct ClusterMonitor {
+    pub(crate) seen: Rc<RefCell<Seen>>,
+    pub(crate) groups: Rc<RefCell<Groups>>,
+    pub(crate) holds: Holds,
+    pub(crate) endpoints: Endpoints,
+}
+
+/// Controls a served cluster. Each method takes the cluster's session, and must be called on the thread that runs it.
+#[derive(Debug)]
+pub struct ClusterControl {
+    monitor: ClusterMonitor,
+    /// The scenario that the user gave for the cluster.
+    scenario: Option<Scenario>,
+    /// The name under which applications receive the brokers' addresses, for messages.
+    address_name: String,
+    /// The descriptions of the injected faults as the user wrote them, by fault number.
+    fault_texts: BTreeMap<usize, String>,
+    /// The numbers of the faults that last until they are healed.
+    open_faults: BTreeSet<usize>,
+    /// The outages whose fault the session rejected, each with a clause that gives the reason.
+    failed_outages: Vec<(Outage, String)>,
+}
+
+impl ClusterControl {
+    /// `scenario` defines the cluster. `address_name` is the name under which applications receive the brokers' addresses, such as
+    /// `KAFKA_BOOTSTRAP_SERVERS`.
+    #[must_use]
+    pub fn new(monitor: ClusterMonitor, scenario: Option<Scenario>, address_name: &str) -> Self {
+        Self {
+            monitor,
+            scenario,
+            address_name: address_name.to_owned(),
+            fault_texts: BTreeMap::new(),
+            open_faults: BTreeSet::new(),
+            failed_outages: Vec::new(),
+        }
+    }
+
+    /// Returns the observed behavior of the applications. Do not keep it borrowed while the cluster runs.
+    #[must_use]
+    pub fn seen(&self) -> &RefCell<Seen> {
+        &self.monitor.seen
+    }
+}
+
+/// The reason why an operation on a served cluster failed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+#[non_exhaustive]
+pub struct ControlError {
+    pub kind: ControlErrorKind,
+    pub message: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum ControlErrorKind {
+    InvalidRequest,
+    UnsupportedApi,
+    /// The fault is invalid, or its target matches no process.
+    InvalidFault,
+    /// The topic or the partition does not exist.
+    UnknownTopic,
+    UnknownGroup,
+    /// No replica of a partition is running, or the cluster has stopped.
+    Unavailable,
+    /// A condition does not hold.
+    Timeout,
+    /// The cluster rejected the operation, or a file could not be written.
+    Rejected,
+}
+
+impl ControlErrorKind {
+    /// Returns an error of this kind.
+    pub fn error(self, message: impl Into<String>) -> ControlError {
+        ControlError { kind: self, message: message.into() }
+    }
+}
+
+impl From<ControlError> for String {
+    fn from(error: ControlError) -> Self {
+        error.message
+    }
+}
+
+/// Returns a suggestion for a misspelled name, with a leading space, or an empty string if no known name is similar.
+fn suggestion(wrong: &str, known: &[String]) -> String {
+    nearest(wrong, known.iter().map(String::as_str)).map(|near| format!(" (did you mean `{near}`?)")).unwrap_or_default()
+}
+
+/// Returns the running brokers' state machines.
+fn running_brokers(live: &Live) -> impl Iterator<Item = &tribunal::broker::Broker> {
+    live.servers().filter_map(|(server, _)| live.world().node(server)?.broker())
+}
+
+/// Returns the time that the controller takes to detect a failed broker.
+fn session_timeout(live: &Live) -> tribunal::time::Duration {
+    let configs = live.servers().filter_map(|(server, _)| Some(live.world().node(server)?.setup().config.broker_session_timeout));
+    configs.max().unwrap_or_else(|| BrokerConfig::of(tribunal::config::Profile::Kafka).broker_session_timeout)
+}

@@ -1,0 +1,93 @@
+//! Creates topics in a served cluster.
+
+use tribunal::error::ErrorCode;
+use tribunal::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use tribunal::live::Live;
+use tribunal::protocol::NewTopic;
+use tribunal::time::Duration;
+
+use super::{ControlError, ControlErrorKind, running_brokers};
+
+/// The maximum time to wait for the brokers to learn of a new topic. A paused or isolated broker never does.
+const PROPAGATION_MAX: Duration = Duration::from_secs(1);
+
+/// A topic to create. Values that are not set come from the brokers' configuration, as in Kafka.
+///
+/// ```
+/// let orders = tribunal_serve::control::TopicOptions::new("orders").partitions(6).config("min.insync.replicas", "2");
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use]
+#[non_exhaustive]
+pub struct TopicOptions {
+    pub name: String,
+    pub partitions: Option<u32>,
+    pub replication_factor: Option<u16>,
+    pub config: Vec<(String, String)>,
+}
+
+impl TopicOptions {
+    pub fn new(name: &str) -> Self {
+        Self { name: name.to_owned(), partitions: None, replication_factor: None, config: Vec::new() }
+    }
+
+    pub fn partitions(self, count: u32) -> Self {
+        Self { partitions: Some(count), ..self }
+    }
+
+    pub fn replication_factor(self, replicas: u16) -> Self {
+        Self { replication_factor: Some(replicas), ..self }
+    }
+
+    pub fn config(mut self, key: &str, value: &str) -> Self {
+        self.config.push((key.to_owned(), value.to_owned()));
+        self
+    }
+}
+
+/// Creates a topic, and waits until every running broker knows it. Returns an error if the topic is invalid or already exists.
+pub fn create_topic(live: &mut Live, topic: &TopicOptions) -> Result<(), ControlError> {
+    let name = &topic.name;
+    let rejected = |why: &str| ControlErrorKind::Rejected.error(format!("cannot create the topic `{name}`: {why}"));
+    // The command is split into words, so whitespace would let a name or a value add further keys.
+    let mut words = topic.config.iter().flat_map(|(key, value)| [key, value]).chain([name]);
+    if name.is_empty() || words.any(|word| word.contains(char::is_whitespace)) {
+        return Err(rejected("the name must not be empty, and neither the name nor the configuration may contain whitespace"));
+    }
+    if running_brokers(live).any(|broker| broker.image().topic_by_name(name).is_some()) {
+        return Err(rejected("it already exists"));
+    }
+    let defaults = running_brokers(live).next().map(|broker| broker.topic_by_default(name));
+    let Some(NewTopic { partitions, replication_factor, config, .. }) = defaults else {
+        return Err(ControlErrorKind::Unavailable.error(format!("cannot create the topic `{name}`, because no broker is running")));
+    };
+    let (partitions, replicas) = (topic.partitions.unwrap_or(partitions), topic.replication_factor.unwrap_or(replication_factor));
+    let pairs: String = config.iter().chain(&topic.config).map(|(key, value)| format!(" {key}={value}")).collect();
+    let answer = live.order(&format!("create-topic {name} partitions={partitions} replication-factor={replicas}{pairs}"));
+    let answer = answer.map_err(|error| match &error.help {
+        Some(help) => rejected(&format!("{} ({help})", error.message)),
+        None => rejected(&error.message),
+    })?;
+    match answer.code {
+        None => {}
+        Some(ErrorCode::InvalidTopicException) => {
+            return Err(rejected("the name collides with a topic that differs only in `.` and `_`"));
+        }
+        Some(code) => return Err(rejected(&format!("the controller responded with {}", code.name()))),
+    }
+    let deadline = live.now().plus(PROPAGATION_MAX);
+    while !live.world().has_topics([name].into_iter()) && live.now() < deadline && !live.is_over() {
+        live.wait(Duration::ZERO);
+    }
+    Ok(())
+}
+
+/// Creates the topics of the group and transaction coordinators, as the brokers would on first use.
+pub(crate) fn create_internal_topics(live: &mut Live) {
+    for name in [OFFSETS_TOPIC, TRANSACTIONS_TOPIC] {
+        // If a scenario asks for more replicas than there are brokers, its clients should get Kafka's error for that.
+        let _ = create_topic(live, &TopicOptions::new(name));
+    }
+    // The coordinators load their partitions.
+    live.wait(Duration::from_millis(10));
+}

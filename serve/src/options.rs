@@ -1,0 +1,98 @@
+//! Options that define a served cluster without a scenario file, or that change a scenario's cluster.
+
+use toml::{Table, Value, toml};
+use tribunal::live::Live;
+use tribunal::scenario::{Scenario, ScenarioError};
+
+use crate::control::{ControlError, TopicOptions, create_internal_topics, create_topic};
+
+/// The keys that determine how quickly the controller detects a failed broker. They are valid only in combination.
+const FAST_FAILOVER: [(&str, i64); 2] = [("broker.session.timeout.ms", 1_000), ("broker.heartbeat.interval.ms", 250)];
+/// Kafka's default of 50 partitions for each internal topic would take most of the startup time.
+const SMALL_INTERNAL_TOPICS: [(&str, i64); 2] = [("offsets.topic.num.partitions", 3), ("transaction.state.log.num.partitions", 3)];
+
+/// The brokers, settings and topics of a served cluster. By default, the cluster has three brokers with Kafka's settings.
+///
+/// ```
+/// use tribunal_serve::{ClusterOptions, control::TopicOptions};
+///
+/// let options = ClusterOptions::fixture().brokers(5).config("min.insync.replicas", "2").topic(TopicOptions::new("orders"));
+/// ```
+#[derive(Clone, Debug, Default)]
+#[must_use]
+#[non_exhaustive]
+pub struct ClusterOptions {
+    pub brokers: Option<u16>,
+    /// The ID of the first broker, either 0 or 1.
+    pub first_broker_id: Option<u16>,
+    /// Broker configuration keys, which override those of a scenario.
+    pub config: Vec<(String, String)>,
+    /// The topics that exist from the start, in addition to those of a scenario.
+    pub topics: Vec<TopicOptions>,
+    /// See [`ClusterOptions::fixture`].
+    pub is_fixture: bool,
+}
+
+impl ClusterOptions {
+    /// Returns the options for a short test. The internal topics exist from the start with three partitions each, and the
+    /// controller detects a failed broker after one second instead of nine.
+    pub fn fixture() -> Self {
+        Self { is_fixture: true, ..Self::default() }
+    }
+
+    pub fn brokers(self, count: u16) -> Self {
+        Self { brokers: Some(count), ..self }
+    }
+
+    pub fn first_broker_id(self, id: u16) -> Self {
+        Self { first_broker_id: Some(id), ..self }
+    }
+
+    pub fn config(mut self, key: &str, value: &str) -> Self {
+        self.config.push((key.to_owned(), value.to_owned()));
+        self
+    }
+
+    pub fn topic(mut self, topic: TopicOptions) -> Self {
+        self.topics.push(topic);
+        self
+    }
+
+    /// Returns the scenario that results from applying the options to `base`, for `ClusterText::served`. Returns an error if an
+    /// option is invalid.
+    pub fn apply(&self, base: Option<&Scenario>) -> Result<Option<Scenario>, ScenarioError> {
+        if self.brokers.is_none() && self.first_broker_id.is_none() && self.config.is_empty() && !self.is_fixture {
+            return Ok(base.cloned());
+        }
+        let mut values = match base {
+            Some(scenario) => scenario.to_values()?,
+            None => toml! { name = "cluster" edition = 2 duration = "1h" profile = "kafka" cluster = { brokers = 3 } },
+        };
+        if let Some(cluster) = values.get_mut("cluster").and_then(Value::as_table_mut) {
+            let numbers = [("brokers", self.brokers), ("first-broker-id", self.first_broker_id)];
+            cluster.extend(numbers.into_iter().filter_map(|(key, number)| Some((key.to_owned(), i64::from(number?).into()))));
+            if let Value::Table(config) = cluster.entry("config").or_insert_with(|| Table::new().into()) {
+                self.configure(config);
+            }
+        }
+        Scenario::from_values(&values, 1, base.map_or("options", |scenario| &scenario.file)).map(Some)
+    }
+
+    fn configure(&self, config: &mut Table) {
+        config.extend(self.config.iter().map(|(key, value)| (key.clone(), value.as_str().into())));
+        let has_failover = FAST_FAILOVER.iter().any(|(key, _)| config.contains_key(*key));
+        let defaults = FAST_FAILOVER.into_iter().filter(|_| !has_failover).chain(SMALL_INTERNAL_TOPICS);
+        for (key, value) in defaults.filter(|_| self.is_fixture) {
+            config.entry(key).or_insert(value.into());
+        }
+    }
+
+    /// Creates the initial topics. Call this method after [`Live::start_cluster`] and before the ports are opened.
+    pub fn create_topics(&self, live: &mut Live) -> Result<(), ControlError> {
+        self.topics.iter().try_for_each(|topic| create_topic(live, topic))?;
+        if self.is_fixture {
+            create_internal_topics(live);
+        }
+        Ok(())
+    }
+}

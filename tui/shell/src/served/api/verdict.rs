@@ -1,0 +1,107 @@
+//! The `verdict` operation, which also saves the trace of a failed test and explains how to open it.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use serde::Deserialize;
+use serde_json::json;
+use tribunal::live::Live;
+use tribunal::time::Duration;
+use tribunal::trial::verdict::{Allowance, Requirements, Verdict, VerdictStatus};
+use tribunal_console::files::quoted;
+use tribunal_console::{output, verdict};
+use tribunal_serve::control::{ClusterControl, ControlError, ControlErrorKind};
+
+use super::ApiResult;
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct VerdictRequest {
+    allow: Vec<String>,
+    count: BTreeMap<String, u64>,
+    each: Vec<TopicPair>,
+    expect: BTreeMap<String, BTreeMap<String, String>>,
+    within_ms: Option<u64>,
+    fixture: bool,
+    trace: Option<PathBuf>,
+    keep_trace: bool,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct TopicPair {
+    from: String,
+    to: String,
+}
+
+impl VerdictRequest {
+    pub(super) fn execute(self, control: &ClusterControl, live: &mut Live) -> ApiResult {
+        let requirements = self.requirements()?;
+        control.settle(live);
+        let mut verdict =
+            if self.fixture { control.fixture_verdict(live, requirements) } else { control.verdict(live, &requirements) };
+        let is_passed = verdict.status() != VerdictStatus::Failed;
+        // A full disk must not hide the verdict.
+        let saved = self.trace.filter(|_| self.keep_trace || !is_passed).map(|file| save_trace(live, &file));
+        let trace = saved.transpose().unwrap_or_else(|why| {
+            verdict.warnings.push(format!("the trace was not saved: {why}"));
+            None
+        });
+        let watch = trace.as_deref().map(|file| watch_command(file, &verdict));
+        let report = match &watch {
+            Some(command) => format!("{verdict}\nTo step through the run:\n  {command}"),
+            None => verdict.to_string(),
+        };
+        let report = output::shown(&report);
+        Ok(json!({ "passed": is_passed, "report": report, "verdict": verdict::json(&verdict), "trace": trace, "watch": watch }))
+    }
+
+    fn requirements(&self) -> Result<Requirements, ControlError> {
+        let invalid = |why: String| ControlErrorKind::InvalidRequest.error(why);
+        let mut all = Requirements::default();
+        for name in &self.allow {
+            let unknown = || invalid(format!("cannot allow `{name}`: expected one of {}", Allowance::NAMES.join(", ")));
+            all = all.allow(Allowance::from_name(name).ok_or_else(unknown)?);
+        }
+        if let Some(TopicPair { from, .. }) = self.each.iter().find(|pair| pair.from == pair.to) {
+            return Err(invalid(format!("`each` needs two different topics, but both are `{from}`")));
+        }
+        let all = self.count.iter().fold(all, |all, (topic, records)| all.count(topic, *records));
+        let all = self.each.iter().fold(all, |all, pair| all.each(&pair.from, &pair.to));
+        let bytes = |(key, value): (&String, &String)| (key.clone().into_bytes(), value.clone().into_bytes());
+        let all = self.expect.iter().fold(all, |all, (topic, values)| all.last_values(topic, values.iter().map(bytes).collect()));
+        Ok(self.within_ms.into_iter().fold(all, |all, limit| all.within(Duration(limit.saturating_mul(1_000)))))
+    }
+}
+
+/// Saves the trace and returns its absolute path.
+fn save_trace(live: &mut Live, file: &Path) -> Result<String, String> {
+    let failed = |why: std::io::Error| format!("{}: {why}", file.display());
+    let file = std::path::absolute(file).map_err(failed)?;
+    if file.exists() && file.extension().is_none_or(|extension| extension != "trace") {
+        return Err(format!("{} exists, and only a file whose name ends with .trace is replaced", file.display()));
+    }
+    file.parent().map_or(Ok(()), std::fs::create_dir_all).map_err(failed)?;
+    live.save_trace(&file).transpose()?;
+    Ok(file.to_string_lossy().into_owned())
+}
+
+/// Returns the command that opens a trace at the first failure that has a step.
+fn watch_command(trace: &str, verdict: &Verdict) -> String {
+    let step = verdict.failures.iter().find_map(|failure| failure.step);
+    format!(
+        "{} watch {}{}",
+        quoted(&program_name()),
+        quoted(trace),
+        step.map(|step| format!(" --at {}", step.0)).unwrap_or_default()
+    )
+}
+
+/// Returns `tribunal` if that command starts this program, and otherwise the program's path. A test kit contains its own copy.
+fn program_name() -> String {
+    let name = format!("tribunal{}", std::env::consts::EXE_SUFFIX);
+    let Ok(own) = std::env::current_exe().and_then(std::fs::canonicalize) else { return name };
+    let directories = std::env::var_os("PATH").unwrap_or_default();
+    let on_path = std::env::split_paths(&directories).find_map(|directory| std::fs::canonicalize(directory.join(&name)).ok());
+    if on_path.as_ref() == Some(&own) { "tribunal".to_owned() } else { own.to_string_lossy().into_owned() }
+}
