@@ -1,0 +1,2 @@
+/** The JUnit Jupiter integration. Start with {@link tribunal.kafka.junit.WithTribunal}. */
+package tribunal.kafka.junit;
