@@ -1,0 +1,21 @@
+/// <reference types="node" preserve="true" />
+
+// The package is compiled only to CommonJS. `import` and `require` therefore load the same classes, and `instanceof`
+// works in a project that mixes both.
+
+export { Cluster, STANDARD_OUTAGES } from "./cluster.js";
+export type { FaultOptions, LinkFaultOptions, StopOptions, Target, TopicOptions } from "./cluster.js";
+export {
+  ClusterStoppedError,
+  ProgramError,
+  RequestError,
+  TribunalError,
+  VerdictError,
+  WaitTimeoutError,
+} from "./errors.js";
+export { withCluster } from "./fixture.js";
+export type { FixtureOptions } from "./fixture.js";
+export { KafkaRecord } from "./model.js";
+export type { Broker, Failure, Fault, Group, GroupOffset, Header, Member, Partition, Verdict } from "./model.js";
+export type { ClusterOptions, Config, Duration } from "./options.js";
+export { findProgram } from "./program.js";
