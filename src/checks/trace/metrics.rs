@@ -19,11 +19,10 @@ use tribunal_model::sorted::SortedMap;
 use super::View;
 use super::view::{PartitionView, ProcessState, ProcessView, ReplicaView, Standing};
 use tribunal_model::event::{
-    ApiKey, ControllerFact, Event, Fact, MessageFacts, Names, NetworkFact, Purpose, ReplicaFact, TransactionFacts,
-    TransactionState, WorldFact,
+    ApiKey, ControllerFact, Event, Fact, MessageFacts, Names, NetworkFact, Purpose, ReplicaFact, WorldFact,
 };
 use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId, TopicPartition};
-use tribunal_model::time::{Duration, Instant, Timestamp};
+use tribunal_model::time::{Duration, Instant};
 
 /// One sample of one metric.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -273,13 +272,8 @@ fn of_broker(view: &View, min_insync: &MinInsync, broker: BrokerId, add: &mut dy
         isr_size(replica) < usize::try_from(known).unwrap_or(usize::MAX).min(replica_count(partition))
     };
     add("UnderMinIsrPartitionCount", led().filter(under_min_isr).count());
-    let open_too_long = |now: &TransactionFacts| {
-        let since = |started: Timestamp| {
-            view.at().0 / 1_000 > started.0.saturating_sub(Timestamp::RUN_START.0).max(0).unsigned_abs() + LATE_MS
-        };
-        now.state == TransactionState::Ongoing && now.started.is_some_and(since)
-    };
-    let late: Vec<_> = view.transactions().filter(|(_, now)| open_too_long(now)).flat_map(|(_, now)| &now.partitions).collect();
+    let open_too_long = |id| view.transaction_age(id).is_some_and(|age| age.as_millis() > LATE_MS);
+    let late: Vec<_> = view.transactions().filter(|(id, _)| open_too_long(*id)).flat_map(|(_, now)| &now.partitions).collect();
     add("PartitionsWithLateTransactionsCount", led().filter(|(partition, _)| late.contains(&&partition.partition)).count());
 }
 

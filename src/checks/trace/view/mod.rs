@@ -125,6 +125,16 @@ impl View {
         Some(Duration(u64::try_from(end).unwrap_or(0).saturating_sub(self.at.0)))
     }
 
+    /// Returns how long an ID's transaction has been open according to its coordinator's wall clock, or `None` if the ID has no
+    /// open transaction.
+    pub(crate) fn transaction_age(&self, id: &TransactionalId) -> Option<Duration> {
+        let (coordinator, now) = self.transactions.get(id)?;
+        let started = now.started.filter(|_| now.state == TransactionState::Ongoing)?;
+        let offset = self.process(*coordinator).map_or(0, |known| known.clock_offset_us);
+        let start = started.0.saturating_sub(Timestamp::RUN_START.0).saturating_mul(1_000).saturating_sub(offset);
+        Some(self.at.since(Instant(u64::try_from(start).unwrap_or(0).min(self.at.0))))
+    }
+
     /// Returns every group that has appeared in an event, sorted by group ID.
     pub fn groups(&self) -> impl Iterator<Item = &GroupView> {
         self.groups.iter().map(Arc::as_ref)

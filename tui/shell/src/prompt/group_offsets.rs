@@ -9,7 +9,7 @@ use tribunal::config::iso_duration;
 use tribunal::error::ErrorCode;
 use tribunal::ids::{Offset, PartitionIndex};
 use tribunal::live::Live;
-use tribunal::time::{Duration, Instant, Timestamp};
+use tribunal::time::{Duration, Timestamp};
 
 use super::admin;
 use super::commands::{LineAction, usage_error};
@@ -227,7 +227,7 @@ fn new_offsets(
     }
     bounds.partitions.retain(|partition, _| partitions.is_empty() || partitions.contains(&partition.0));
     let committed = admin::committed(live, group)?;
-    let now = Timestamp::RUN_START.plus(live.now().since(Instant::ZERO));
+    let now = live.wall();
     let at_time = match to {
         ResetTarget::Time(at) => admin::offsets_for_time(live, topic, *at)?,
         ResetTarget::Before(duration) => admin::offsets_for_time(live, topic, now.minus(*duration))?,

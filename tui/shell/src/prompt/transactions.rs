@@ -11,7 +11,7 @@ use tribunal::ids::{BrokerId, Offset, PartitionIndex, ProducerEpoch, ProducerId,
 use tribunal::live::{Live, Transacted};
 use tribunal::pattern::Pattern;
 use tribunal::protocol::{DescribedProducer, MetadataTopic};
-use tribunal::time::{Instant, Timestamp};
+use tribunal::time::Timestamp;
 
 use super::admin;
 use super::cluster::{OpenProducer, PromptCluster};
@@ -190,7 +190,7 @@ impl TransactionFilter {
 
 fn list(live: &mut Live, filter: &TransactionFilter) -> Result<String, CommandError> {
     let mut table = AlignedTable::new(&["TransactionalId", "Coordinator", "ProducerId", "TransactionState"]);
-    let now = wall(live);
+    let now = live.wall();
     for id in admin::transactional_ids(live)? {
         if filter.pattern.as_ref().is_some_and(|pattern| !pattern.matches(&id)) {
             continue;
@@ -231,7 +231,7 @@ fn describe(live: &mut Live, id: &str) -> Result<String, CommandError> {
         facts.state.text().to_owned(),
         (facts.timeout.0 / 1_000).to_string(),
         or_none(facts.started.map(|started| started.0)),
-        or_none(facts.started.map(|started| wall(live).0 - started.0)),
+        or_none(facts.started.map(|started| live.wall().0 - started.0)),
         partitions.join(","),
     ]);
     Ok(table.text())
@@ -361,7 +361,7 @@ fn find_hanging(live: &mut Live, scope: &SearchScope) -> Result<String, CommandE
     let topics = admin::topics(live)?;
     let mut open = Vec::new();
     for (partition_name, partition) in scope.partitions(&topics) {
-        let now = wall(live);
+        let now = live.wall();
         let known = admin::producers(live, &partition_name.to_string(), scope.broker)?;
         let is_old = |known: &DescribedProducer| known.open_since.is_some() && now.0 - known.last_timestamp.0 > scope.longest;
         open.extend(known.into_iter().filter(is_old).map(|known| (partition_name.clone(), partition, known)));
@@ -383,7 +383,7 @@ fn find_hanging(live: &mut Live, scope: &SearchScope) -> Result<String, CommandE
             known.coordinator_epoch.to_string(),
             or_none(known.open_since),
             known.last_timestamp.0.to_string(),
-            ((wall(live).0 - known.last_timestamp.0) / 60_000).to_string(),
+            ((live.wall().0 - known.last_timestamp.0) / 60_000).to_string(),
         ]);
     }
     Ok(table.text())
@@ -394,10 +394,6 @@ fn find_hanging(live: &mut Live, scope: &SearchScope) -> Result<String, CommandE
 fn hangs(open: &DescribedProducer, partition: TopicPartition, known: &BTreeMap<ProducerId, TransactionFacts>) -> bool {
     let is_ended = |facts: &TransactionFacts| !facts.partitions.contains(&partition) || facts.state == TransactionState::Empty;
     known.get(&open.producer.id).is_none_or(is_ended)
-}
-
-fn wall(live: &Live) -> Timestamp {
-    Timestamp::RUN_START.plus(live.now().since(Instant::ZERO))
 }
 
 /// Returns a partition's name, such as `orders-0`, even if its topic has been deleted.
