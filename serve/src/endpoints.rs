@@ -51,11 +51,11 @@ pub struct Endpoints {
     /// The host name as the user specified it, which is advertised to clients.
     host: String,
     ip: IpAddr,
-    /// The ports in broker ID order, starting at broker 1. A value of 0 selects any free port and is replaced by the actual port
-    /// once the broker is listening.
+    first_broker: BrokerId,
+    /// The ports in broker ID order. A value of 0 selects any free port and is replaced by the actual port once the broker is
+    /// listening.
     ports: Vec<u16>,
-    /// The advertised addresses in broker ID order, starting at broker 1. If the list is empty, the listen addresses are
-    /// advertised.
+    /// The advertised addresses in broker ID order. If the list is empty, the listen addresses are advertised.
     told: Vec<(String, u16)>,
 }
 
@@ -71,7 +71,18 @@ impl Endpoints {
         let mut found = (host, first_port).to_socket_addrs().map_err(|why| unresolved(why.to_string()))?;
         let ip = found.next().ok_or_else(|| unresolved("the name does not resolve to any address".to_owned()))?.ip();
         let ports = (0..brokers).map(|index| if first_port == 0 { 0 } else { first_port + index }).collect();
-        Ok(Self { host: host.to_owned(), ip, ports, told: Vec::new() })
+        Ok(Self { host: host.to_owned(), ip, first_broker: BrokerId(1), ports, told: Vec::new() })
+    }
+
+    /// Sets the ID of the broker that gets the first port and the first advertised address. The default is 1.
+    #[must_use]
+    pub fn starting_at(self, first_broker: BrokerId) -> Self {
+        Self { first_broker, ..self }
+    }
+
+    /// Returns the address that the first broker listens on.
+    pub(crate) fn first_listener(&self) -> SocketAddr {
+        self.listener(self.first_broker)
     }
 
     /// Sets the advertised addresses.
@@ -94,7 +105,7 @@ impl Endpoints {
 
     /// Stores the port that a broker is listening on.
     pub(crate) fn set_port(&mut self, broker: BrokerId, port: u16) {
-        if let Some(known) = usize::from(broker.0).checked_sub(1).and_then(|index| self.ports.get_mut(index)) {
+        if let Some(known) = self.index_of(broker).and_then(|index| self.ports.get_mut(index)) {
             *known = port;
         }
     }
@@ -140,12 +151,16 @@ impl Endpoints {
         self.told_of(broker).cloned().unwrap_or_else(|| (own(), self.port(broker)))
     }
 
+    fn index_of(&self, broker: BrokerId) -> Option<usize> {
+        broker.0.checked_sub(self.first_broker.0).map(usize::from)
+    }
+
     fn told_of(&self, broker: BrokerId) -> Option<&(String, u16)> {
-        self.told.get(usize::from(broker.0).checked_sub(1)?)
+        self.told.get(self.index_of(broker)?)
     }
 
     pub(crate) fn port(&self, broker: BrokerId) -> u16 {
-        usize::from(broker.0).checked_sub(1).and_then(|index| self.ports.get(index)).copied().unwrap_or(0)
+        self.index_of(broker).and_then(|index| self.ports.get(index)).copied().unwrap_or(0)
     }
 }
 
@@ -159,6 +174,14 @@ mod tests {
         assert_eq!(endpoints.bootstrap((1..=3).map(BrokerId)), "127.0.0.1:9092,127.0.0.1:9093,127.0.0.1:9094");
         assert!(!endpoints.is_public());
         assert_eq!(Endpoints::new("127.0.0.1", 65_534, 3), Err(AddressError::TooFewPorts { port: 65_534, brokers: 3 }));
+    }
+
+    #[test]
+    fn broker_0_gets_the_first_port_and_the_first_advertised_address() {
+        let endpoints = Endpoints::new("127.0.0.1", 9092, 2).expect("the address is valid").starting_at(BrokerId(0));
+        assert_eq!(endpoints.bootstrap((0..2).map(BrokerId)), "127.0.0.1:9092,127.0.0.1:9093");
+        let endpoints = endpoints.advertise(&"a:1,b:2".parse().expect("the list is valid")).expect("each broker has an address");
+        assert_eq!(endpoints.bootstrap((0..2).map(BrokerId)), "a:1,b:2");
     }
 
     #[test]

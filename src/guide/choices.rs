@@ -21,7 +21,7 @@ pub(super) fn choices(
     then: GaugeValue,
     other: Option<u64>,
 ) -> Vec<GaugeValue> {
-    let brokers = || (1..=scenario.cluster.brokers).map(BrokerId);
+    let brokers = || scenario.cluster.broker_ids();
     match measure {
         Measure::Record(..) | Measure::Key(..) | Measure::Topic(_) | Measure::Violation(_) => {
             vec![GaugeValue::Truth(true), GaugeValue::Truth(false)]

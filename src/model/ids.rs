@@ -86,14 +86,18 @@ impl Incarnation {
     }
 }
 
-/// A server's `node.id`. Broker ids range from 1 to [`BrokerSet::MAX`]. Controller ids start above [`BrokerId::CONTROLLERS`],
-/// following a common convention among operators. Controller ids appear in quorum requests and in the metadata log.
+/// A server's `node.id`. Broker ids range from 0 to [`BrokerSet::MAX`], and start at 1 by default. Controller ids start above
+/// [`BrokerId::CONTROLLERS`], following a common convention among operators. Controller ids appear in quorum requests and in the
+/// metadata log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BrokerId(pub u16);
 
 impl BrokerId {
     /// The value above which controller node ids start. Controller `k1` is node 3001.
     pub const CONTROLLERS: u16 = 3000;
+
+    /// An id that no server can have. It replaces an id that a client sent but that is out of range, such as a negative id.
+    pub const INVALID: Self = Self(BrokerSet::MAX + 1);
 
     /// Returns the node id of a server, or `None` for a client or the simulator itself.
     #[must_use]

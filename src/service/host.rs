@@ -187,8 +187,10 @@ impl Host {
         let shared = Arc::new(Shared {
             world: Mutex::new(World::new(scenario, options.seed, &options.pins, true)),
             services: slots.iter().map(|slot| SharedService::new(&slot.service.name, slot.process)).collect(),
-            bootstrap_servers: (1..=scenario.cluster.initial_brokers())
-                .map(|id| format!("b{id}:9092"))
+            bootstrap_servers: scenario
+                .cluster
+                .initial_broker_ids()
+                .map(|broker| format!("{broker}:9092"))
                 .collect::<Vec<_>>()
                 .join(","),
             warnings: Mutex::default(),

@@ -16,7 +16,7 @@ use crate::check::account::applications::{Applications, Findings};
 use crate::check::{Account, CustomCheck, Watched};
 use crate::client::service::{SENDS_PER_CLIENT, ServiceSetup};
 use crate::event::{ClientFact, ConnectionNumber, Event, Fact, WorldFact};
-use crate::ids::{BrokerId, ProcessId, SendId};
+use crate::ids::{ProcessId, SendId};
 use crate::scenario::{Allowance, FaultAction, FaultSpec, Role, Scenario, ServiceSpec, Target};
 use crate::sim::host::RunOptions;
 use crate::time::{Duration, Instant};
@@ -245,7 +245,7 @@ impl ServiceTrial {
             let setup = ServiceSetup {
                 process: ProcessId::Client(number),
                 name: name.to_owned(),
-                bootstrap: (1..=scenario.cluster.initial_brokers()).map(BrokerId).collect(),
+                bootstrap: scenario.cluster.initial_broker_ids().collect(),
                 variants: scenario.variants,
             };
             scenario.services.push(ServiceSpec { setup, start: Instant::ZERO });

@@ -11,7 +11,7 @@ use crate::config::{BrokerConfig, ProducerConfig, TopicConfig, TransactionRules}
 use crate::context::Command;
 use crate::controller::records::MetadataRecord;
 use crate::event::{RunFacts, VoterSetFacts};
-use crate::ids::{DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
+use crate::ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
 use crate::node::NodeSetup;
 use crate::protocol::CreateTopicsRequest;
 use crate::scenario::{Chaos, ClockSpec, DiskSpec, Functions, Scenario, run_text};
@@ -25,6 +25,7 @@ pub(super) struct Setup {
     /// The list of all processes: brokers first, then controllers, and then clients in ID order.
     processes: Vec<ProcessSpec>,
     brokers: usize,
+    first_broker: BrokerId,
     /// The number of dedicated controllers, which are not also brokers.
     lone_controllers: usize,
     /// The servers that have the controller role. The initial voters come before the standby controllers.
@@ -70,6 +71,7 @@ impl Setup {
             latencies: Latencies::new(scenario, &racks),
             processes,
             brokers,
+            first_broker: scenario.cluster.first_broker(),
             lone_controllers,
             controllers: scenario.cluster.controllers(),
             voters: usize::from(scenario.cluster.voters),
@@ -95,12 +97,12 @@ impl Setup {
 
     pub(super) fn index_of(&self, process: ProcessId) -> ProcessIndex {
         let position = match process {
-            ProcessId::Broker(id) => usize::from(id.0).checked_sub(1),
+            ProcessId::Broker(id) => id.0.checked_sub(self.first_broker.0).map(usize::from),
             ProcessId::Controller(number) => usize::from(number).checked_sub(1).map(|nth| self.brokers + nth),
             ProcessId::Client(number) => usize::from(number).checked_sub(1).map(|nth| self.brokers + self.lone_controllers + nth),
             ProcessId::World => None,
         };
-        let index = ProcessIndex::new(position.expect("process IDs start at 1, and `ProcessId::World` has no index"));
+        let index = ProcessIndex::new(position.expect("the process must be a server or a client of this scenario"));
         assert!(self.processes.get(index.as_usize()).is_some_and(|other| other.id == process), "no such process: {process}");
         index
     }
@@ -154,8 +156,8 @@ impl Setup {
         }
     }
 
-    pub(super) fn broker_count(&self) -> u16 {
-        u16::try_from(self.brokers).expect("the scenario parser limits the number of brokers")
+    pub(super) fn broker_ids(&self) -> impl Iterator<Item = BrokerId> + use<> {
+        (self.first_broker.0..).take(self.brokers).map(BrokerId)
     }
 
     /// Returns whether a process is a consumer or a service. Consumers and services are the only clients that random faults can

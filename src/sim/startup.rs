@@ -106,7 +106,7 @@ impl Startup {
         let creates_topics = cluster.config.auto_create_topics || cluster.servers.iter().any(|it| it.config.auto_create_topics);
         let brokers_deadline = Instant::ZERO.plus(scenario.admin.request_timeout);
         Self {
-            brokers: (1..=cluster.brokers).map(BrokerId).filter(starts_first).filter(is_needed).collect(),
+            brokers: cluster.broker_ids().filter(starts_first).filter(is_needed).collect(),
             brokers_deadline,
             waits_despite_faults: false,
             missing_topics: scenario.topics.iter().filter(|_| creates_topics).map(|topic| topic.name.clone()).collect(),

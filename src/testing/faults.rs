@@ -183,7 +183,7 @@ impl FaultTargets {
             scenario.topics.iter().flat_map(|topic| (0..topic.partitions).map(move |index| format!("{}-{index}", topic.name)));
         let partitions: Vec<String> = leaders.take(LEADERS as usize).collect();
         let mut brokers: Vec<String> = partitions.iter().map(|partition| format!("leader({partition})")).collect();
-        brokers.extend((1..=scenario.cluster.brokers).map(|number| format!("b{number}")));
+        brokers.extend(scenario.cluster.broker_ids().map(|broker| broker.to_string()));
         let servers = brokers.iter().cloned().chain(["controller".to_owned()]).collect();
 
         // In a scenario with services, faults do not target the other clients, which only supply the workload. If a producer
@@ -205,7 +205,9 @@ impl FaultTargets {
             .filter(|topic| topic.assignment.first().map_or(topic.replication_factor > 1, |one| one.len() > 1));
         let replicas =
             replicated.take(1).map(|topic| [format!("leader({}-0)", topic.name), format!("followers({}-0)", topic.name)]);
-        let reached = partitions.first().map_or_else(|| "b1".to_owned(), |partition| format!("leader({partition})"));
+        let reached = partitions
+            .first()
+            .map_or_else(|| scenario.cluster.first_broker().to_string(), |partition| format!("leader({partition})"));
         // Any service may be a dependency of any other service.
         let services = || scenario.services.iter().map(|service| service.setup.name.clone());
         let calls = services().flat_map(|from| services().map(move |to| [from.clone(), to])).filter(|[from, to]| from != to);

@@ -14,6 +14,7 @@ mod encodings;
 mod explanations;
 mod false_alarms;
 mod fault_targets;
+mod first_broker;
 mod fold;
 mod group_failures;
 mod guides;

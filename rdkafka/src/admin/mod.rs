@@ -140,7 +140,7 @@ impl<'a> NewTopic<'a> {
 }
 
 fn assigned(brokers: PartitionAssignment<'_>) -> Vec<Vec<BrokerId>> {
-    let ids = |brokers: &&[i32]| brokers.iter().map(|broker| BrokerId(u16::try_from(*broker).unwrap_or(0))).collect();
+    let ids = |brokers: &&[i32]| brokers.iter().map(|broker| u16::try_from(*broker).map_or(BrokerId::INVALID, BrokerId)).collect();
     brokers.iter().map(ids).collect()
 }
 
@@ -217,7 +217,7 @@ impl ResourceSpecifier<'_> {
         match self {
             Self::Topic(topic) => Resource::Topic(topic.to_owned()),
             Self::Group(group) => Resource::Group(std::sync::Arc::new(group.to_owned())),
-            Self::Broker(broker) => Resource::Broker(BrokerId(u16::try_from(broker).unwrap_or(0))),
+            Self::Broker(broker) => Resource::Broker(u16::try_from(broker).map_or(BrokerId::INVALID, BrokerId)),
         }
     }
 }

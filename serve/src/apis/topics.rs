@@ -142,7 +142,7 @@ fn new_topic(topic: &CreatableTopic, cluster: &BrokerCluster<'_>) -> NewTopic {
 
 /// Converts broker IDs. Invalid IDs stay in the list so that the controller rejects the request.
 fn brokers(numbers: &[i32]) -> Vec<BrokerId> {
-    numbers.iter().map(|number| broker_of(*number).unwrap_or(BrokerId(0))).collect()
+    numbers.iter().map(|number| broker_of(*number).unwrap_or(BrokerId::INVALID)).collect()
 }
 
 pub(super) fn delete_topics(request: DeleteTopicsRequest, call: &ClientCall<'_>) -> CallPlan {

@@ -14,8 +14,8 @@ use crate::cluster::{broker_of, code, number_of};
 
 /// Returns the voter with this node ID. The directory ID is ignored, because DescribeQuorum does not report a directory ID for
 /// clients to use.
-fn voter_of(id: i32) -> Option<VoterKey> {
-    let id = broker_of(id).filter(|id| *id != BrokerId(0))?;
+fn voter_of(id: i32, call: &ClientCall<'_>) -> Option<VoterKey> {
+    let id = broker_of(id).filter(|id| *id != BrokerId(0) || call.cluster.image.broker(*id).is_some())?;
     Some(VoterKey { voter: id.process(), directory: None })
 }
 
@@ -31,7 +31,7 @@ pub(super) fn add(request: AddRaftVoterRequest, call: &ClientCall<'_>) -> CallPl
     if is_for_another(request.cluster_id.as_deref(), call) {
         return answer(code::INCONSISTENT_CLUSTER_ID);
     }
-    match voter_of(request.voter_id) {
+    match voter_of(request.voter_id, call) {
         Some(voter) => CallPlan::ask(AddQuery { voter }, move |reply: AddReply, _| answer(number_of(reply.0.error))),
         None => answer(ErrorCode::InvalidRequest.number()),
     }
@@ -44,7 +44,7 @@ pub(super) fn remove(request: RemoveRaftVoterRequest, call: &ClientCall<'_>) -> 
     if is_for_another(request.cluster_id.as_deref(), call) {
         return answer(code::INCONSISTENT_CLUSTER_ID);
     }
-    match voter_of(request.voter_id) {
+    match voter_of(request.voter_id, call) {
         Some(voter) => CallPlan::ask(RemoveQuery { voter }, move |reply: RemoveReply, _| answer(number_of(reply.0.error))),
         None => answer(ErrorCode::VoterNotFound.number()),
     }

@@ -67,7 +67,7 @@ const IDLE_CHECK: Duration = Duration::from_millis(500);
 /// The maximum number of distinct messages about rejected requests.
 const REFUSALS_MAX: usize = 1_000;
 
-const WAKER: Token = Token(0);
+const WAKER: Token = Token(CONNECTIONS - 1);
 /// The first `mio` token for client connections. Listeners use their broker IDs as tokens.
 const CONNECTIONS: usize = 1_000;
 
@@ -108,7 +108,7 @@ impl Host {
     /// Returns an error if a port is in use or the system cannot create sockets.
     pub fn open(mut endpoints: Endpoints, brokers: impl Iterator<Item = BrokerId>, now: Instant) -> Result<Self, AddressError> {
         let failed = |address, why: std::io::Error| AddressError::Taken { address, why: why.to_string() };
-        let first = endpoints.listener(BrokerId(1));
+        let first = endpoints.first_listener();
         let poll = Poll::new().map_err(|why| failed(first, why))?;
         let waker = Waker::new(poll.registry(), WAKER).map_err(|why| failed(first, why))?;
         let caller = Caller::new(waker);

@@ -118,6 +118,11 @@ pub(in crate::scenario) const CLUSTER: TableSpec = TableSpec {
     keys: &[
         must("brokers", Shape::Whole(1, BrokerSet::MAX as i64), "The number of brokers, which are named b1, b2 and so on."),
         may(
+            "first-broker-id",
+            Shape::Whole(0, 1),
+            "The ID of the first broker. With 0, the brokers are b0, b1 and so on. Default: 1.",
+        ),
+        may(
             "spare-brokers",
             Shape::Whole(0, BrokerSet::MAX as i64 - 1),
             "The number of additional brokers that stay off until a `restart` fault starts them. Default: 0.",
@@ -216,7 +221,7 @@ pub(in crate::scenario) const TOPIC: TableSpec = TableSpec {
         may("replication-factor", Shape::Whole(1, BrokerSet::MAX as i64), "The number of replicas of each partition. Default: 1."),
         may(
             "assignment",
-            Shape::List(&Shape::List(&Shape::Whole(1, BrokerSet::MAX as i64))),
+            Shape::List(&Shape::List(&Shape::Whole(0, BrokerSet::MAX as i64))),
             "The replica assignment of each partition, with the preferred leader first, such as [[1, 2, 3]].",
         ),
         may("config", Shape::Config(Owner::Topic), "The Kafka configuration of this topic."),

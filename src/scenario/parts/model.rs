@@ -151,7 +151,7 @@ pub enum ScenarioKind {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cluster {
-    /// The number of brokers, which are named b1, b2 and so on. Spare brokers are included and come last.
+    /// The number of brokers, including spare brokers. [`Cluster::broker_ids`] returns their IDs.
     pub brokers: u16,
     /// The initial number of voters in the metadata quorum. The voters are k1, k2 and so on, or the first brokers if `is_combined`
     /// is set.
@@ -166,7 +166,7 @@ pub struct Cluster {
     pub controller_racks: Vec<String>,
     /// The Kafka release whose behavior and defaults apply, or `None` for the latest release.
     pub release: Option<Release>,
-    /// The servers that have individual settings.
+    /// The servers that have individual settings, and the spare brokers. If the broker IDs start at 0, b0 always has an entry.
     pub servers: Vec<ServerSpec>,
     /// The configuration of every server that has no individual settings.
     pub config: BrokerConfig,

@@ -416,8 +416,9 @@ impl<'a> CommandReader<'_, 'a> {
 
     fn broker(&self, text: &str) -> Read<BrokerId> {
         let number = text.strip_prefix('b').unwrap_or(text).parse::<u16>().ok();
-        let number = number.filter(|number| (1..=BrokerSet::MAX).contains(number));
-        let wrong = || self.item.bad(format!("`{text}` is not a broker ID from 1 to {}", BrokerSet::MAX));
+        let first = self.cluster.first_broker().0;
+        let number = number.filter(|number| (first..=BrokerSet::MAX).contains(number));
+        let wrong = || self.item.bad(format!("`{text}` is not a broker ID from {first} to {}", BrokerSet::MAX));
         number.map(BrokerId).ok_or_else(wrong)
     }
 

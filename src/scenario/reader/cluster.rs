@@ -16,7 +16,27 @@ const TESTED: &str = "a test verifies that every release default is valid";
 /// The start time of a spare broker, which only a fault can start.
 const NEVER: Instant = Instant(u64::MAX);
 
+/// The broker IDs start at 0 if this broker has an entry in [`Cluster::servers`]. `Cluster` has no field for the first ID, because
+/// a new field would break code that constructs a `Cluster`.
+const BROKER_0: ProcessId = ProcessId::Broker(BrokerId(0));
+
 impl Cluster {
+    /// Returns the ID of the first broker, which is 0 or 1 (`first-broker-id`).
+    #[must_use]
+    pub fn first_broker(&self) -> BrokerId {
+        if self.spec_of(BROKER_0).is_some() { BrokerId(0) } else { BrokerId(1) }
+    }
+
+    /// Returns the IDs of all brokers in ascending order. Spare brokers are included and come last.
+    pub fn broker_ids(&self) -> impl Iterator<Item = BrokerId> + use<> {
+        (self.first_broker().0..).take(usize::from(self.brokers)).map(BrokerId)
+    }
+
+    /// Returns the IDs of the brokers that are not spare brokers, in ascending order.
+    pub fn initial_broker_ids(&self) -> impl Iterator<Item = BrokerId> + use<> {
+        self.broker_ids().take(usize::from(self.initial_brokers()))
+    }
+
     /// Returns the number of brokers that are not spare brokers. Clients use these brokers as their bootstrap servers.
     #[must_use]
     pub fn initial_brokers(&self) -> u16 {
@@ -26,8 +46,11 @@ impl Cluster {
     /// Returns the voters of the metadata quorum at the start of the run.
     #[must_use]
     pub fn voters(&self) -> Vec<ProcessId> {
-        let voter = |number| if self.is_combined { ProcessId::Broker(BrokerId(number)) } else { ProcessId::Controller(number) };
-        (1..=self.voters).map(voter).collect()
+        if self.is_combined {
+            self.broker_ids().take(usize::from(self.voters)).map(ProcessId::Broker).collect()
+        } else {
+            (1..=self.voters).map(ProcessId::Controller).collect()
+        }
     }
 
     /// Returns the servers that have the controller role, listing voters before standbys.
@@ -40,18 +63,18 @@ impl Cluster {
 
     /// Returns the brokers, followed by the dedicated controllers.
     pub fn servers(&self) -> impl Iterator<Item = ProcessId> {
-        let brokers = (1..=self.brokers).map(|number| ProcessId::Broker(BrokerId(number)));
+        let brokers = self.broker_ids().map(ProcessId::Broker);
         brokers.chain(self.controllers().into_iter().filter(|process| matches!(process, ProcessId::Controller(_))))
     }
 
     #[must_use]
     pub fn rack_of(&self, server: ProcessId) -> Option<&str> {
-        let (racks, number) = match server {
-            ProcessId::Broker(BrokerId(number)) => (&self.racks, number),
-            ProcessId::Controller(number) => (&self.controller_racks, number),
+        let (racks, index) = match server {
+            ProcessId::Broker(BrokerId(number)) => (&self.racks, number.checked_sub(self.first_broker().0)?),
+            ProcessId::Controller(number) => (&self.controller_racks, number.checked_sub(1)?),
             ProcessId::World | ProcessId::Client(_) => return None,
         };
-        racks.get(usize::from(number).checked_sub(1)?).map(String::as_str)
+        racks.get(usize::from(index)).map(String::as_str)
     }
 
     /// Returns the names of all racks, sorted and without duplicates.
@@ -63,7 +86,7 @@ impl Cluster {
         racks
     }
 
-    /// Returns a server's `[[servers]]` entry, if it has one.
+    /// Returns a server's entry in [`Cluster::servers`], if it has one.
     #[must_use]
     pub fn spec_of(&self, server: ProcessId) -> Option<&ServerSpec> {
         self.servers.iter().find(|spec| spec.process == server)
@@ -78,6 +101,7 @@ pub(in crate::scenario) fn cluster(
 ) -> Read<(Cluster, Vec<String>)> {
     let table = root.need("cluster").table(&CLUSTER)?;
     let brokers: u16 = table.need("brokers").number(1, i64::from(BrokerSet::MAX))?;
+    let first: u16 = table.or("first-broker-id", 1, |item| item.number(0, 1))?;
     let voters: u16 = table.or("controllers", 1, |item| item.number(1, i64::from(u16::MAX)))?;
     let standbys: u16 = table.or("standby-controllers", 0, |item| item.number(0, i64::from(u16::MAX)))?;
     let is_combined = table.or("combined", false, KeyItem::truth)?;
@@ -106,7 +130,9 @@ pub(in crate::scenario) fn cluster(
     config.check().map_err(|error| configured.refuse(Some(&table), &error))?;
     let spares: u16 = table.or("spare-brokers", 0, |item| item.number(0, i64::from(BrokerSet::MAX - brokers)))?;
     let brokers = brokers + spares;
-    let spare = |number| ServerSpec { process: ProcessId::Broker(BrokerId(number)), start: NEVER, config: config.clone() };
+    let spec = |process, start| ServerSpec { process, start, config: config.clone() };
+    let spare = |number| spec(ProcessId::Broker(BrokerId(number)), NEVER);
+    let broker_0 = (first == 0).then(|| spec(BROKER_0, Instant::ZERO));
     let cluster = Cluster {
         brokers,
         voters,
@@ -115,7 +141,7 @@ pub(in crate::scenario) fn cluster(
         racks: racks(&table, "racks", brokers, "broker")?,
         controller_racks: racks(&table, "controller-racks", alone, "controller")?,
         release,
-        servers: (brokers - spares + 1..=brokers).map(spare).collect(),
+        servers: broker_0.into_iter().chain((first + brokers - spares..first + brokers).map(spare)).collect(),
         config,
         topic_defaults,
     };
@@ -162,7 +188,7 @@ pub(in crate::scenario) fn servers(
         if !table.has("start") && !table.has("config") {
             return Err(table.bad("a [[servers]] entry requires `start`, `config` or both"));
         }
-        let spare = cluster.spec_of(process);
+        let spare = cluster.spec_of(process).filter(|spec| spec.start == NEVER);
         if let Some(item) = table.get("start").filter(|_| spare.is_some()) {
             return Err(item
                 .bad(format!("{process} is a spare broker, so it has no start time"))
@@ -182,8 +208,10 @@ pub(in crate::scenario) fn servers(
         table.close();
         servers.push(ServerSpec { process, start, config });
     }
-    let unlisted = cluster.servers.iter().filter(|spare| servers.iter().all(|server| server.process != spare.process));
-    servers.extend(unlisted.cloned().collect::<Vec<_>>());
+    let unlisted = cluster.servers.iter().filter(|spec| servers.iter().all(|server| server.process != spec.process));
+    // `[[users]]` adds an authorizer to the cluster's configuration after these entries were created.
+    let unlisted: Vec<_> = unlisted.map(|spec| ServerSpec { config: cluster.config.clone(), ..*spec }).collect();
+    servers.extend(unlisted);
     Ok(servers)
 }
 

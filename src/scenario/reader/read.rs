@@ -245,10 +245,10 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>) -> Read<Scenario> {
     let (users, tokens) = users(root, settings, &mut cluster.config)?;
     let topics = topics(root, &cluster, settings, &mut no_effect)?;
     let clients = ClientNames::read(root, settings)?;
-    let admin_setup = admin_setup(&clients, profile, cluster.initial_brokers());
+    let admin_setup = admin_setup(&clients, profile, cluster.initial_broker_ids().collect());
     let admin_commands = admin(root, &cluster, admin_setup.request_timeout, end)?;
     let mut scope = NamesInScope {
-        brokers: cluster.brokers,
+        brokers: cluster.broker_ids().collect(),
         bootstrap: admin_setup.bootstrap.clone(),
         controllers: cluster.controllers(),
         racks: Vec::new(),
@@ -377,7 +377,7 @@ fn duration(root: &ReadTable<'_>) -> Read<Duration> {
 
 /// Configures the admin client with Kafka's defaults: `request.timeout.ms` is 30 s, `retry.backoff.ms` is 100 ms and
 /// `default.api.timeout.ms` is 60 s.
-fn admin_setup(clients: &ClientNames, profile: Profile, brokers: u16) -> AdminSetup {
+fn admin_setup(clients: &ClientNames, profile: Profile, bootstrap: Vec<crate::ids::BrokerId>) -> AdminSetup {
     let admin = clients.all.iter().find(|(name, _)| name == ADMIN_ID);
     let process = admin.map(|(_, process)| *process).expect("every scenario has an admin client");
     let ms = |kafka: u64| match profile {
@@ -387,7 +387,7 @@ fn admin_setup(clients: &ClientNames, profile: Profile, brokers: u16) -> AdminSe
     AdminSetup {
         process,
         name: ADMIN_ID.to_owned(),
-        bootstrap: (1..=brokers).map(crate::ids::BrokerId).collect(),
+        bootstrap,
         request_timeout: ms(30_000),
         retry_backoff: ms(100),
         api_timeout: ms(60_000),

@@ -16,7 +16,8 @@ use crate::time::{Duration, Instant};
 
 #[derive(Clone, Debug)]
 pub(in crate::scenario) struct NamesInScope {
-    pub brokers: u16,
+    /// All brokers in ascending order, including spare brokers.
+    pub brokers: Vec<BrokerId>,
     /// The clients' bootstrap servers.
     pub bootstrap: Vec<BrokerId>,
     /// The servers with the controller role, including standbys.
@@ -56,8 +57,8 @@ impl NamesInScope {
             scenario.producers.iter().map(|producer| &producer.setup.config).chain(writes.map(|writes| &writes.config));
         let has_applications = !scenario.services.is_empty() || (scenario.producers.is_empty() && scenario.consumers.is_empty());
         Self {
-            brokers: scenario.cluster.brokers,
-            bootstrap: (1..=scenario.cluster.initial_brokers()).map(BrokerId).collect(),
+            brokers: scenario.cluster.broker_ids().collect(),
+            bootstrap: scenario.cluster.initial_broker_ids().collect(),
             controllers: scenario.cluster.controllers(),
             racks: scenario.cluster.all_racks(),
             geography: scenario.geography.clone(),
@@ -78,12 +79,12 @@ impl NamesInScope {
 
     /// Returns the brokers, followed by the dedicated controllers.
     pub(in crate::scenario) fn servers(&self) -> impl Iterator<Item = ProcessId> {
-        let brokers = (1..=self.brokers).map(|number| ProcessId::Broker(BrokerId(number)));
+        let brokers = self.brokers.iter().copied().map(ProcessId::Broker);
         brokers.chain(self.controllers.iter().copied().filter(|process| matches!(process, ProcessId::Controller(_))))
     }
 
     pub(in crate::scenario) fn broker_ids(&self) -> Vec<BrokerId> {
-        (1..=self.brokers).map(BrokerId).collect()
+        self.brokers.clone()
     }
 
     pub(in crate::scenario) fn process_named(&self, name: &str) -> Option<ProcessId> {
@@ -137,13 +138,13 @@ impl NamesInScope {
         if let Some(name) = server.as_deref().or_else(|| nearest(wrong, clients.clone())) {
             return format!("did you mean `{name}`?");
         }
-        let range = |letter: char, count: u16| match count {
-            1 => format!("{letter}1"),
-            count => format!("{letter}1 to {letter}{count}"),
+        let range = |servers: Vec<ProcessId>| match servers.as_slice() {
+            [] => None,
+            [only] => Some(only.to_string()),
+            [first, .., last] => Some(format!("{first} to {last}")),
         };
-        let controllers = self.controllers.iter().filter(|process| matches!(process, ProcessId::Controller(_))).count();
-        let mut names = vec![range('b', self.brokers)];
-        names.extend((controllers > 0).then(|| range('k', u16::try_from(controllers).unwrap_or(u16::MAX))));
+        let (brokers, controllers) = self.servers().partition(|process| matches!(process, ProcessId::Broker(_)));
+        let mut names: Vec<String> = [brokers, controllers].into_iter().filter_map(range).collect();
         names.extend(clients.map(str::to_owned));
         format!("the processes are {}", names.join(", "))
     }

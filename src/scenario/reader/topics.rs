@@ -121,9 +121,10 @@ fn assignment(item: &KeyItem<'_>, cluster: &Cluster) -> Read<Vec<Vec<BrokerId>>>
     for list in item.items()? {
         let mut replicas: Vec<BrokerId> = Vec::new();
         for member in list.items()? {
-            let broker = BrokerId(member.number(1, i64::from(BrokerSet::MAX))?);
-            if broker.0 > cluster.initial_brokers() {
-                return Err(member.bad(format!("broker {} does not exist: there {}", broker.0, brokers(cluster))));
+            let broker = BrokerId(member.number(i64::from(cluster.first_broker().0), i64::from(BrokerSet::MAX))?);
+            if cluster.initial_broker_ids().all(|known| known != broker) {
+                let from = if cluster.first_broker() == BrokerId(0) { ", and the IDs start at 0" } else { "" };
+                return Err(member.bad(format!("broker {} does not exist: there {}{from}", broker.0, brokers(cluster))));
             }
             if replicas.contains(&broker) {
                 return Err(member.bad(format!("broker {} is listed twice for one partition", broker.0)));

@@ -43,7 +43,7 @@ impl Draw<'_> {
         let replicas = if is_moving {
             None
         } else {
-            let mut brokers: Vec<BrokerId> = (1..=self.bounds.setup.broker_count()).map(BrokerId).collect();
+            let mut brokers: Vec<BrokerId> = self.bounds.setup.broker_ids().collect();
             let mut replicas = Vec::new();
             while replicas.len() < count && !brokers.is_empty() {
                 let index = self.pick(ChaosKind::Reassign, brokers.len())?;

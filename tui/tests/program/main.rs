@@ -19,6 +19,7 @@ mod results_files;
 mod run_report;
 mod secured;
 mod serve;
+mod served_shell;
 mod shell;
 mod shell_answers;
 mod shell_input;

@@ -159,20 +159,20 @@ impl Editor<'_> {
     fn add_broker(&mut self) -> Outcome {
         within(self.now.brokers().len(), BROKERS_MAX.into(), "brokers")?;
         let cluster = &self.plan.scenario.cluster;
-        let initial = cluster.initial_brokers();
+        let first_spare = cluster.first_broker().0 + cluster.initial_brokers();
         let is_free = |broker: &BrokerId| match self.now.state(ProcessId::Broker(*broker)) {
-            ProcessState::NotStarted => broker.0 > initial,
+            ProcessState::NotStarted => broker.0 >= first_spare,
             ProcessState::Up | ProcessState::Paused => false,
             _ => self.plan.removed_brokers.contains(*broker),
         };
-        let Some(broker) = (1..=cluster.brokers).map(BrokerId).find(is_free) else {
+        let Some(broker) = cluster.broker_ids().find(is_free) else {
             return Err(match self.plan.removed_brokers.is_empty() {
                 true => "The playground cannot add a broker to a scenario with racks, regions or a rolling restart.".to_owned(),
                 false => "The broker that was removed is still shutting down. Try again in a moment.".to_owned(),
             });
         };
         self.plan.removed_brokers = self.plan.removed_brokers.without(broker);
-        self.plan.used_spares = self.plan.used_spares.max(broker.0.saturating_sub(initial));
+        self.plan.used_spares = self.plan.used_spares.max((broker.0 + 1).saturating_sub(first_spare));
         self.fault(self.at, "restart", broker.to_string());
         Ok(format!("{broker} starts without any replica, because Kafka does not move partitions to a new broker automatically."))
     }

@@ -6,7 +6,7 @@ use tribunal::check::loss::{Explanation, Suggestion};
 use tribunal::check::{CheckResult, Checks, Status};
 use tribunal::event::Event;
 use tribunal::guide::Guide;
-use tribunal::ids::{BrokerId, Step};
+use tribunal::ids::Step;
 use tribunal::scenario::Expectation;
 use tribunal::scenario::Scenario;
 use tribunal::trace::Trace;
@@ -105,7 +105,7 @@ fn expected(scenario: &Scenario) -> Vec<Expected> {
     for topic in &scenario.topics {
         let count = if topic.assignment.is_empty() { topic.partitions as usize } else { topic.assignment.len() };
         for partition in 0..count {
-            let assigned = || (1..=topic.replication_factor).map(BrokerId).collect();
+            let assigned = || scenario.cluster.broker_ids().take(usize::from(topic.replication_factor)).collect();
             let replicas = topic.assignment.get(partition).cloned().unwrap_or_else(assigned);
             all.push(Expected { name: format!("{}-{partition}", topic.name), replicas });
         }
