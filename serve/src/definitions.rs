@@ -3,7 +3,7 @@
 //! The simulator models only the configuration keys that affect the simulation. External clients expect every configuration key to
 //! exist, with Kafka's types and Kafka's error messages for invalid values. The definitions come from the table in [`known`].
 
-use tribunal::config::{Owner, known};
+use tribunal::config::{GroupTimings, Owner, known};
 
 const DOCUMENTATION: &str = include_str!("../data/kafka-config/4.3.0-documentation.tsv");
 
@@ -54,6 +54,25 @@ pub(crate) fn of(owner: Owner) -> impl Iterator<Item = Definition> {
 
 pub(crate) fn find(owner: Owner, name: &str) -> Option<Definition> {
     of(owner).find(|definition| definition.name == name)
+}
+
+/// The group configuration keys that take no default from a broker key. Source: `GroupConfig`.
+const GROUP_ONLY: [Definition; 3] = [
+    Definition { name: "share.auto.offset.reset", kind: "string", default: Some("latest"), range: "-" },
+    Definition { name: "share.isolation.level", kind: "string", default: Some("read_uncommitted"), range: "-" },
+    Definition { name: "share.renew.acknowledge.enable", kind: "boolean", default: Some("true"), range: "-" },
+];
+
+/// Returns the group configuration keys that a broker lists. Kafka does not list the keys for assignor offloading.
+pub(crate) fn of_group() -> impl Iterator<Item = Definition> {
+    let names = GroupTimings::KEYS.into_iter().chain(known::GROUP.iter().copied());
+    let listed = names.filter(|name| !name.ends_with(".assignor.offload.enable"));
+    listed.filter_map(|name| Some(Definition { name, ..group_default(name)? })).chain(GROUP_ONLY)
+}
+
+/// Returns the broker key that provides the default for a group configuration key.
+pub(crate) fn group_default(name: &str) -> Option<Definition> {
+    of(Owner::Broker).find(|definition| definition.name.strip_prefix("group.") == Some(name))
 }
 
 impl Definition {

@@ -1138,6 +1138,103 @@ pub mod create_partitions {
     }
 }
 
+pub mod create_delegation_token {
+    use bytes::Bytes;
+
+    structs! {
+        CreateDelegationTokenRequest 2 {
+            owner_principal_type: Option<String> [3..] = Some(String::new());
+            owner_principal_name: Option<String> [3..] = Some(String::new());
+            renewers: Vec<CreatableRenewers> [0..] = Vec::new();
+            max_lifetime_ms: i64 [0..] = 0;
+        }
+        CreatableRenewers 2 {
+            principal_type: String [0..] = String::new();
+            principal_name: String [0..] = String::new();
+        }
+        CreateDelegationTokenResponse 2 {
+            error_code: i16 [0..] = 0;
+            principal_type: String [0..] = String::new();
+            principal_name: String [0..] = String::new();
+            token_requester_principal_type: String [3..] = String::new();
+            token_requester_principal_name: String [3..] = String::new();
+            issue_timestamp_ms: i64 [0..] = 0;
+            expiry_timestamp_ms: i64 [0..] = 0;
+            max_timestamp_ms: i64 [0..] = 0;
+            token_id: String [0..] = String::new();
+            hmac: Bytes [0..] = Bytes::new();
+            throttle_time_ms: i32 [0..] = 0;
+        }
+    }
+}
+
+pub mod renew_delegation_token {
+    use bytes::Bytes;
+
+    structs! {
+        RenewDelegationTokenRequest 2 {
+            hmac: Bytes [0..] = Bytes::new();
+            renew_period_ms: i64 [0..] = 0;
+        }
+        RenewDelegationTokenResponse 2 {
+            error_code: i16 [0..] = 0;
+            expiry_timestamp_ms: i64 [0..] = 0;
+            throttle_time_ms: i32 [0..] = 0;
+        }
+    }
+}
+
+pub mod expire_delegation_token {
+    use bytes::Bytes;
+
+    structs! {
+        ExpireDelegationTokenRequest 2 {
+            hmac: Bytes [0..] = Bytes::new();
+            expiry_time_period_ms: i64 [0..] = 0;
+        }
+        ExpireDelegationTokenResponse 2 {
+            error_code: i16 [0..] = 0;
+            expiry_timestamp_ms: i64 [0..] = 0;
+            throttle_time_ms: i32 [0..] = 0;
+        }
+    }
+}
+
+pub mod describe_delegation_token {
+    use bytes::Bytes;
+
+    structs! {
+        DescribeDelegationTokenRequest 2 {
+            owners: Option<Vec<DescribeDelegationTokenOwner>> [0..] = Some(Vec::new());
+        }
+        DescribeDelegationTokenOwner 2 {
+            principal_type: String [0..] = String::new();
+            principal_name: String [0..] = String::new();
+        }
+        DescribeDelegationTokenResponse 2 {
+            error_code: i16 [0..] = 0;
+            tokens: Vec<DescribedDelegationToken> [0..] = Vec::new();
+            throttle_time_ms: i32 [0..] = 0;
+        }
+        DescribedDelegationToken 2 {
+            principal_type: String [0..] = String::new();
+            principal_name: String [0..] = String::new();
+            token_requester_principal_type: String [3..] = String::new();
+            token_requester_principal_name: String [3..] = String::new();
+            issue_timestamp: i64 [0..] = 0;
+            expiry_timestamp: i64 [0..] = 0;
+            max_timestamp: i64 [0..] = 0;
+            token_id: String [0..] = String::new();
+            hmac: Bytes [0..] = Bytes::new();
+            renewers: Vec<DescribedDelegationTokenRenewer> [0..] = Vec::new();
+        }
+        DescribedDelegationTokenRenewer 2 {
+            principal_type: String [0..] = String::new();
+            principal_name: String [0..] = String::new();
+        }
+    }
+}
+
 pub mod delete_groups {
     structs! {
         DeleteGroupsRequest 2 {
@@ -1331,6 +1428,41 @@ pub mod describe_client_quotas {
         ValueData 1 {
             key: String [0..] = String::new();
             value: f64 [0..] = 0.0;
+        }
+    }
+}
+
+pub mod alter_client_quotas {
+    structs! {
+        AlterClientQuotasRequest 1 {
+            entries: Vec<EntryData> [0..] = Vec::new();
+            validate_only: bool [0..] = false;
+        }
+        EntryData 1 {
+            entity: Vec<EntityData> [0..] = Vec::new();
+            ops: Vec<OpData> [0..] = Vec::new();
+        }
+        EntityData 1 {
+            entity_type: String [0..] = String::new();
+            entity_name: Option<String> [0..] = Some(String::new());
+        }
+        OpData 1 {
+            key: String [0..] = String::new();
+            value: f64 [0..] = 0.0;
+            remove: bool [0..] = false;
+        }
+        AlterClientQuotasResponse 1 {
+            throttle_time_ms: i32 [0..] = 0;
+            entries: Vec<AnsweredEntryData> [0..] = Vec::new();
+        }
+        AnsweredEntryData 1 {
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = Some(String::new());
+            entity: Vec<AnsweredEntityData> [0..] = Vec::new();
+        }
+        AnsweredEntityData 1 {
+            entity_type: String [0..] = String::new();
+            entity_name: Option<String> [0..] = Some(String::new());
         }
     }
 }
@@ -1534,6 +1666,19 @@ pub mod describe_producers {
     }
 }
 
+pub mod unregister_broker {
+    structs! {
+        UnregisterBrokerRequest 0 {
+            broker_id: i32 [0..] = 0;
+        }
+        UnregisterBrokerResponse 0 {
+            throttle_time_ms: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = Some(String::new());
+        }
+    }
+}
+
 pub mod describe_transactions {
     structs! {
         DescribeTransactionsRequest 0 {
@@ -1732,6 +1877,211 @@ pub mod describe_topic_partitions {
     }
 }
 
+pub mod share_group_heartbeat {
+    use crate::codec::Uuid;
+
+    structs! {
+        ShareGroupHeartbeatRequest 0 {
+            group_id: String [0..] = String::new();
+            member_id: String [0..] = String::new();
+            member_epoch: i32 [0..] = 0;
+            rack_id: Option<String> [0..] = None;
+            subscribed_topic_names: Option<Vec<String>> [0..] = None;
+        }
+        ShareGroupHeartbeatResponse 0 {
+            throttle_time_ms: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+            member_id: Option<String> [0..] = None;
+            member_epoch: i32 [0..] = 0;
+            heartbeat_interval_ms: i32 [0..] = 0;
+            assignment: Option<Assignment> [0..] = None;
+        }
+        Assignment 0 {
+            topic_partitions: Vec<TopicPartitions> [0..] = Vec::new();
+        }
+        TopicPartitions 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<i32> [0..] = Vec::new();
+        }
+    }
+}
+
+pub mod share_group_describe {
+    use crate::codec::Uuid;
+
+    structs! {
+        ShareGroupDescribeRequest 0 {
+            group_ids: Vec<String> [0..] = Vec::new();
+            include_authorized_operations: bool [0..] = false;
+        }
+        ShareGroupDescribeResponse 0 {
+            throttle_time_ms: i32 [0..] = 0;
+            groups: Vec<DescribedGroup> [0..] = Vec::new();
+        }
+        DescribedGroup 0 {
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+            group_id: String [0..] = String::new();
+            group_state: String [0..] = String::new();
+            group_epoch: i32 [0..] = 0;
+            assignment_epoch: i32 [0..] = 0;
+            assignor_name: String [0..] = String::new();
+            members: Vec<Member> [0..] = Vec::new();
+            authorized_operations: i32 [0..] = -2147483648;
+        }
+        Member 0 {
+            member_id: String [0..] = String::new();
+            rack_id: Option<String> [0..] = None;
+            member_epoch: i32 [0..] = 0;
+            client_id: String [0..] = String::new();
+            client_host: String [0..] = String::new();
+            subscribed_topic_names: Vec<String> [0..] = Vec::new();
+            assignment: Assignment [0..] = Assignment::default();
+        }
+        TopicPartitions 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            topic_name: String [0..] = String::new();
+            partitions: Vec<i32> [0..] = Vec::new();
+        }
+        Assignment 0 {
+            topic_partitions: Vec<TopicPartitions> [0..] = Vec::new();
+        }
+    }
+}
+
+pub mod share_fetch {
+    use crate::codec::Uuid;
+    use bytes::Bytes;
+
+    structs! {
+        ShareFetchRequest 0 {
+            group_id: Option<String> [0..] = None;
+            member_id: Option<String> [0..] = Some(String::new());
+            share_session_epoch: i32 [0..] = 0;
+            max_wait_ms: i32 [0..] = 0;
+            min_bytes: i32 [0..] = 0;
+            max_bytes: i32 [0..] = 0x7fffffff;
+            max_records: i32 [1..] = 0;
+            batch_size: i32 [1..] = 0;
+            share_acquire_mode: i8 [2..] = 0;
+            is_renew_ack: bool [2..] = false;
+            topics: Vec<FetchTopic> [0..] = Vec::new();
+            forgotten_topics_data: Vec<ForgottenTopic> [0..] = Vec::new();
+        }
+        FetchTopic 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<FetchPartition> [0..] = Vec::new();
+        }
+        FetchPartition 0 {
+            partition_index: i32 [0..] = 0;
+            partition_max_bytes: i32 [0..=0] = 0;
+            acknowledgement_batches: Vec<AcknowledgementBatch> [0..] = Vec::new();
+        }
+        AcknowledgementBatch 0 {
+            first_offset: i64 [0..] = 0;
+            last_offset: i64 [0..] = 0;
+            acknowledge_types: Vec<i8> [0..] = Vec::new();
+        }
+        ForgottenTopic 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<i32> [0..] = Vec::new();
+        }
+        ShareFetchResponse 0 {
+            throttle_time_ms: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+            acquisition_lock_timeout_ms: i32 [1..] = 0;
+            responses: Vec<ShareFetchableTopicResponse> [0..] = Vec::new();
+            node_endpoints: Vec<NodeEndpoint> [0..] = Vec::new();
+        }
+        ShareFetchableTopicResponse 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<PartitionData> [0..] = Vec::new();
+        }
+        PartitionData 0 {
+            partition_index: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+            acknowledge_error_code: i16 [0..] = 0;
+            acknowledge_error_message: Option<String> [0..] = None;
+            current_leader: LeaderIdAndEpoch [0..] = LeaderIdAndEpoch::default();
+            records: Option<Bytes> [0..] = Some(Bytes::new());
+            acquired_records: Vec<AcquiredRecords> [0..] = Vec::new();
+        }
+        LeaderIdAndEpoch 0 {
+            leader_id: i32 [0..] = 0;
+            leader_epoch: i32 [0..] = 0;
+        }
+        AcquiredRecords 0 {
+            first_offset: i64 [0..] = 0;
+            last_offset: i64 [0..] = 0;
+            delivery_count: i16 [0..] = 0;
+        }
+        NodeEndpoint 0 {
+            node_id: i32 [0..] = 0;
+            host: String [0..] = String::new();
+            port: i32 [0..] = 0;
+            rack: Option<String> [0..] = None;
+        }
+    }
+}
+
+pub mod share_acknowledge {
+    use crate::codec::Uuid;
+
+    structs! {
+        ShareAcknowledgeRequest 0 {
+            group_id: Option<String> [0..] = None;
+            member_id: Option<String> [0..] = Some(String::new());
+            share_session_epoch: i32 [0..] = 0;
+            is_renew_ack: bool [2..] = false;
+            topics: Vec<AcknowledgeTopic> [0..] = Vec::new();
+        }
+        AcknowledgeTopic 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<AcknowledgePartition> [0..] = Vec::new();
+        }
+        AcknowledgePartition 0 {
+            partition_index: i32 [0..] = 0;
+            acknowledgement_batches: Vec<AcknowledgementBatch> [0..] = Vec::new();
+        }
+        AcknowledgementBatch 0 {
+            first_offset: i64 [0..] = 0;
+            last_offset: i64 [0..] = 0;
+            acknowledge_types: Vec<i8> [0..] = Vec::new();
+        }
+        ShareAcknowledgeResponse 0 {
+            throttle_time_ms: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+            acquisition_lock_timeout_ms: i32 [2..] = 0;
+            responses: Vec<ShareAcknowledgeTopicResponse> [0..] = Vec::new();
+            node_endpoints: Vec<NodeEndpoint> [0..] = Vec::new();
+        }
+        ShareAcknowledgeTopicResponse 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<PartitionData> [0..] = Vec::new();
+        }
+        PartitionData 0 {
+            partition_index: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+            current_leader: LeaderIdAndEpoch [0..] = LeaderIdAndEpoch::default();
+        }
+        LeaderIdAndEpoch 0 {
+            leader_id: i32 [0..] = 0;
+            leader_epoch: i32 [0..] = 0;
+        }
+        NodeEndpoint 0 {
+            node_id: i32 [0..] = 0;
+            host: String [0..] = String::new();
+            port: i32 [0..] = 0;
+            rack: Option<String> [0..] = None;
+        }
+    }
+}
+
 pub mod add_raft_voter {
     use crate::codec::Uuid;
 
@@ -1770,6 +2120,468 @@ pub mod remove_raft_voter {
             throttle_time_ms: i32 [0..] = 0;
             error_code: i16 [0..] = 0;
             error_message: Option<String> [0..] = Some(String::new());
+        }
+    }
+}
+
+pub mod initialize_share_group_state {
+    use crate::codec::Uuid;
+
+    structs! {
+        InitializeShareGroupStateRequest 0 {
+            group_id: String [0..] = String::new();
+            topics: Vec<InitializeStateData> [0..] = Vec::new();
+        }
+        InitializeStateData 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<PartitionData> [0..] = Vec::new();
+        }
+        PartitionData 0 {
+            partition: i32 [0..] = 0;
+            state_epoch: i32 [0..] = 0;
+            start_offset: i64 [0..] = 0;
+        }
+        InitializeShareGroupStateResponse 0 {
+            results: Vec<InitializeStateResult> [0..] = Vec::new();
+        }
+        InitializeStateResult 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<PartitionResult> [0..] = Vec::new();
+        }
+        PartitionResult 0 {
+            partition: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+        }
+    }
+}
+
+pub mod read_share_group_state {
+    use crate::codec::Uuid;
+
+    structs! {
+        ReadShareGroupStateRequest 0 {
+            group_id: String [0..] = String::new();
+            topics: Vec<ReadStateData> [0..] = Vec::new();
+        }
+        ReadStateData 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<PartitionData> [0..] = Vec::new();
+        }
+        PartitionData 0 {
+            partition: i32 [0..] = 0;
+            leader_epoch: i32 [0..] = 0;
+        }
+        ReadShareGroupStateResponse 0 {
+            results: Vec<ReadStateResult> [0..] = Vec::new();
+        }
+        ReadStateResult 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<PartitionResult> [0..] = Vec::new();
+        }
+        PartitionResult 0 {
+            partition: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+            state_epoch: i32 [0..] = 0;
+            start_offset: i64 [0..] = 0;
+            state_batches: Vec<StateBatch> [0..] = Vec::new();
+        }
+        StateBatch 0 {
+            first_offset: i64 [0..] = 0;
+            last_offset: i64 [0..] = 0;
+            delivery_state: i8 [0..] = 0;
+            delivery_count: i16 [0..] = 0;
+        }
+    }
+}
+
+pub mod write_share_group_state {
+    use crate::codec::Uuid;
+
+    structs! {
+        WriteShareGroupStateRequest 0 {
+            group_id: String [0..] = String::new();
+            topics: Vec<WriteStateData> [0..] = Vec::new();
+        }
+        WriteStateData 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<PartitionData> [0..] = Vec::new();
+        }
+        PartitionData 0 {
+            partition: i32 [0..] = 0;
+            state_epoch: i32 [0..] = 0;
+            leader_epoch: i32 [0..] = 0;
+            start_offset: i64 [0..] = 0;
+            delivery_complete_count: i32 [1..] = -1;
+            state_batches: Vec<StateBatch> [0..] = Vec::new();
+        }
+        StateBatch 0 {
+            first_offset: i64 [0..] = 0;
+            last_offset: i64 [0..] = 0;
+            delivery_state: i8 [0..] = 0;
+            delivery_count: i16 [0..] = 0;
+        }
+        WriteShareGroupStateResponse 0 {
+            results: Vec<WriteStateResult> [0..] = Vec::new();
+        }
+        WriteStateResult 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<PartitionResult> [0..] = Vec::new();
+        }
+        PartitionResult 0 {
+            partition: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+        }
+    }
+}
+
+pub mod delete_share_group_state {
+    use crate::codec::Uuid;
+
+    structs! {
+        DeleteShareGroupStateRequest 0 {
+            group_id: String [0..] = String::new();
+            topics: Vec<DeleteStateData> [0..] = Vec::new();
+        }
+        DeleteStateData 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<PartitionData> [0..] = Vec::new();
+        }
+        PartitionData 0 {
+            partition: i32 [0..] = 0;
+        }
+        DeleteShareGroupStateResponse 0 {
+            results: Vec<DeleteStateResult> [0..] = Vec::new();
+        }
+        DeleteStateResult 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<PartitionResult> [0..] = Vec::new();
+        }
+        PartitionResult 0 {
+            partition: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+        }
+    }
+}
+
+pub mod read_share_group_state_summary {
+    use crate::codec::Uuid;
+
+    structs! {
+        ReadShareGroupStateSummaryRequest 0 {
+            group_id: String [0..] = String::new();
+            topics: Vec<ReadStateSummaryData> [0..] = Vec::new();
+        }
+        ReadStateSummaryData 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<PartitionData> [0..] = Vec::new();
+        }
+        PartitionData 0 {
+            partition: i32 [0..] = 0;
+            leader_epoch: i32 [0..] = 0;
+        }
+        ReadShareGroupStateSummaryResponse 0 {
+            results: Vec<ReadStateSummaryResult> [0..] = Vec::new();
+        }
+        ReadStateSummaryResult 0 {
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<PartitionResult> [0..] = Vec::new();
+        }
+        PartitionResult 0 {
+            partition: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+            state_epoch: i32 [0..] = 0;
+            leader_epoch: i32 [0..] = 0;
+            start_offset: i64 [0..] = 0;
+            delivery_complete_count: i32 [1..] = -1;
+        }
+    }
+}
+
+pub mod streams_group_heartbeat {
+    structs! {
+        StreamsGroupHeartbeatRequest 0 {
+            group_id: String [0..] = String::new();
+            member_id: String [0..] = String::new();
+            member_epoch: i32 [0..] = 0;
+            endpoint_information_epoch: i32 [0..] = 0;
+            instance_id: Option<String> [0..] = None;
+            rack_id: Option<String> [0..] = None;
+            rebalance_timeout_ms: i32 [0..] = -1;
+            topology: Option<Topology> [0..] = None;
+            active_tasks: Option<Vec<TaskIds>> [0..] = None;
+            standby_tasks: Option<Vec<TaskIds>> [0..] = None;
+            warmup_tasks: Option<Vec<TaskIds>> [0..] = None;
+            process_id: Option<String> [0..] = None;
+            user_endpoint: Option<Endpoint> [0..] = None;
+            client_tags: Option<Vec<KeyValue>> [0..] = None;
+            task_offsets: Option<Vec<TaskOffset>> [0..] = None;
+            task_end_offsets: Option<Vec<TaskOffset>> [0..] = None;
+            shutdown_application: bool [0..] = false;
+        }
+        Topology 0 {
+            epoch: i32 [0..] = 0;
+            subtopologies: Vec<Subtopology> [0..] = Vec::new();
+        }
+        Subtopology 0 {
+            subtopology_id: String [0..] = String::new();
+            source_topics: Vec<String> [0..] = Vec::new();
+            source_topic_regex: Vec<String> [0..] = Vec::new();
+            state_changelog_topics: Vec<TopicInfo> [0..] = Vec::new();
+            repartition_sink_topics: Vec<String> [0..] = Vec::new();
+            repartition_source_topics: Vec<TopicInfo> [0..] = Vec::new();
+            copartition_groups: Vec<CopartitionGroup> [0..] = Vec::new();
+        }
+        CopartitionGroup 0 {
+            source_topics: Vec<i16> [0..] = Vec::new();
+            source_topic_regex: Vec<i16> [0..] = Vec::new();
+            repartition_source_topics: Vec<i16> [0..] = Vec::new();
+        }
+        KeyValue 0 {
+            key: String [0..] = String::new();
+            value: String [0..] = String::new();
+        }
+        TopicInfo 0 {
+            name: String [0..] = String::new();
+            partitions: i32 [0..] = 0;
+            replication_factor: i16 [0..] = 0;
+            topic_configs: Vec<KeyValue> [0..] = Vec::new();
+        }
+        Endpoint 0 {
+            host: String [0..] = String::new();
+            port: u16 [0..] = 0;
+        }
+        TaskOffset 0 {
+            subtopology_id: String [0..] = String::new();
+            partition: i32 [0..] = 0;
+            offset: i64 [0..] = 0;
+        }
+        TaskIds 0 {
+            subtopology_id: String [0..] = String::new();
+            partitions: Vec<i32> [0..] = Vec::new();
+        }
+        StreamsGroupHeartbeatResponse 0 {
+            throttle_time_ms: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+            member_id: String [0..] = String::new();
+            member_epoch: i32 [0..] = 0;
+            heartbeat_interval_ms: i32 [0..] = 0;
+            acceptable_recovery_lag: i32 [0..] = 0;
+            task_offset_interval_ms: i32 [0..] = 0;
+            status: Option<Vec<Status>> [0..] = Some(Vec::new());
+            active_tasks: Option<Vec<AnsweredTaskIds>> [0..] = None;
+            standby_tasks: Option<Vec<AnsweredTaskIds>> [0..] = None;
+            warmup_tasks: Option<Vec<AnsweredTaskIds>> [0..] = None;
+            endpoint_information_epoch: i32 [0..] = 0;
+            partitions_by_user_endpoint: Option<Vec<EndpointToPartitions>> [0..] = None;
+        }
+        EndpointToPartitions 0 {
+            user_endpoint: AnsweredEndpoint [0..] = AnsweredEndpoint::default();
+            active_partitions: Vec<TopicPartition> [0..] = Vec::new();
+            standby_partitions: Vec<TopicPartition> [0..] = Vec::new();
+        }
+        Status 0 {
+            status_code: i8 [0..] = 0;
+            status_detail: String [0..] = String::new();
+        }
+        TopicPartition 0 {
+            topic: String [0..] = String::new();
+            partitions: Vec<i32> [0..] = Vec::new();
+        }
+        AnsweredTaskIds 0 {
+            subtopology_id: String [0..] = String::new();
+            partitions: Vec<i32> [0..] = Vec::new();
+        }
+        AnsweredEndpoint 0 {
+            host: String [0..] = String::new();
+            port: u16 [0..] = 0;
+        }
+    }
+}
+
+pub mod streams_group_describe {
+    structs! {
+        StreamsGroupDescribeRequest 0 {
+            group_ids: Vec<String> [0..] = Vec::new();
+            include_authorized_operations: bool [0..] = false;
+        }
+        StreamsGroupDescribeResponse 0 {
+            throttle_time_ms: i32 [0..] = 0;
+            groups: Vec<DescribedGroup> [0..] = Vec::new();
+        }
+        DescribedGroup 0 {
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+            group_id: String [0..] = String::new();
+            group_state: String [0..] = String::new();
+            group_epoch: i32 [0..] = 0;
+            assignment_epoch: i32 [0..] = 0;
+            topology: Option<Topology> [0..] = None;
+            members: Vec<Member> [0..] = Vec::new();
+            authorized_operations: i32 [0..] = -2147483648;
+        }
+        Topology 0 {
+            epoch: i32 [0..] = 0;
+            subtopologies: Option<Vec<Subtopology>> [0..] = None;
+        }
+        Subtopology 0 {
+            subtopology_id: String [0..] = String::new();
+            source_topics: Vec<String> [0..] = Vec::new();
+            repartition_sink_topics: Vec<String> [0..] = Vec::new();
+            state_changelog_topics: Vec<TopicInfo> [0..] = Vec::new();
+            repartition_source_topics: Vec<TopicInfo> [0..] = Vec::new();
+        }
+        Member 0 {
+            member_id: String [0..] = String::new();
+            member_epoch: i32 [0..] = 0;
+            instance_id: Option<String> [0..] = None;
+            rack_id: Option<String> [0..] = None;
+            client_id: String [0..] = String::new();
+            client_host: String [0..] = String::new();
+            topology_epoch: i32 [0..] = 0;
+            process_id: String [0..] = String::new();
+            user_endpoint: Option<Endpoint> [0..] = None;
+            client_tags: Vec<KeyValue> [0..] = Vec::new();
+            task_offsets: Vec<TaskOffset> [0..] = Vec::new();
+            task_end_offsets: Vec<TaskOffset> [0..] = Vec::new();
+            assignment: Assignment [0..] = Assignment::default();
+            target_assignment: Assignment [0..] = Assignment::default();
+            is_classic: bool [0..] = false;
+        }
+        Endpoint 0 {
+            host: String [0..] = String::new();
+            port: u16 [0..] = 0;
+        }
+        TaskOffset 0 {
+            subtopology_id: String [0..] = String::new();
+            partition: i32 [0..] = 0;
+            offset: i64 [0..] = 0;
+        }
+        Assignment 0 {
+            active_tasks: Vec<TaskIds> [0..] = Vec::new();
+            standby_tasks: Vec<TaskIds> [0..] = Vec::new();
+            warmup_tasks: Vec<TaskIds> [0..] = Vec::new();
+        }
+        TaskIds 0 {
+            subtopology_id: String [0..] = String::new();
+            partitions: Vec<i32> [0..] = Vec::new();
+        }
+        KeyValue 0 {
+            key: String [0..] = String::new();
+            value: String [0..] = String::new();
+        }
+        TopicInfo 0 {
+            name: String [0..] = String::new();
+            partitions: i32 [0..] = 0;
+            replication_factor: i16 [0..] = 0;
+            topic_configs: Vec<KeyValue> [0..] = Vec::new();
+        }
+    }
+}
+
+pub mod describe_share_group_offsets {
+    use crate::codec::Uuid;
+
+    structs! {
+        DescribeShareGroupOffsetsRequest 0 {
+            groups: Vec<DescribeShareGroupOffsetsRequestGroup> [0..] = Vec::new();
+        }
+        DescribeShareGroupOffsetsRequestGroup 0 {
+            group_id: String [0..] = String::new();
+            topics: Option<Vec<DescribeShareGroupOffsetsRequestTopic>> [0..] = Some(Vec::new());
+        }
+        DescribeShareGroupOffsetsRequestTopic 0 {
+            topic_name: String [0..] = String::new();
+            partitions: Vec<i32> [0..] = Vec::new();
+        }
+        DescribeShareGroupOffsetsResponse 0 {
+            throttle_time_ms: i32 [0..] = 0;
+            groups: Vec<DescribeShareGroupOffsetsResponseGroup> [0..] = Vec::new();
+        }
+        DescribeShareGroupOffsetsResponseGroup 0 {
+            group_id: String [0..] = String::new();
+            topics: Vec<DescribeShareGroupOffsetsResponseTopic> [0..] = Vec::new();
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+        }
+        DescribeShareGroupOffsetsResponseTopic 0 {
+            topic_name: String [0..] = String::new();
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<DescribeShareGroupOffsetsResponsePartition> [0..] = Vec::new();
+        }
+        DescribeShareGroupOffsetsResponsePartition 0 {
+            partition_index: i32 [0..] = 0;
+            start_offset: i64 [0..] = 0;
+            leader_epoch: i32 [0..] = 0;
+            lag: i64 [1..] = -1;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+        }
+    }
+}
+
+pub mod alter_share_group_offsets {
+    use crate::codec::Uuid;
+
+    structs! {
+        AlterShareGroupOffsetsRequest 0 {
+            group_id: String [0..] = String::new();
+            topics: Vec<AlterShareGroupOffsetsRequestTopic> [0..] = Vec::new();
+        }
+        AlterShareGroupOffsetsRequestTopic 0 {
+            topic_name: String [0..] = String::new();
+            partitions: Vec<AlterShareGroupOffsetsRequestPartition> [0..] = Vec::new();
+        }
+        AlterShareGroupOffsetsRequestPartition 0 {
+            partition_index: i32 [0..] = 0;
+            start_offset: i64 [0..] = 0;
+        }
+        AlterShareGroupOffsetsResponse 0 {
+            throttle_time_ms: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+            responses: Vec<AlterShareGroupOffsetsResponseTopic> [0..] = Vec::new();
+        }
+        AlterShareGroupOffsetsResponseTopic 0 {
+            topic_name: String [0..] = String::new();
+            topic_id: Uuid [0..] = Uuid::default();
+            partitions: Vec<AlterShareGroupOffsetsResponsePartition> [0..] = Vec::new();
+        }
+        AlterShareGroupOffsetsResponsePartition 0 {
+            partition_index: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+        }
+    }
+}
+
+pub mod delete_share_group_offsets {
+    use crate::codec::Uuid;
+
+    structs! {
+        DeleteShareGroupOffsetsRequest 0 {
+            group_id: String [0..] = String::new();
+            topics: Vec<DeleteShareGroupOffsetsRequestTopic> [0..] = Vec::new();
+        }
+        DeleteShareGroupOffsetsRequestTopic 0 {
+            topic_name: String [0..] = String::new();
+        }
+        DeleteShareGroupOffsetsResponse 0 {
+            throttle_time_ms: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
+            responses: Vec<DeleteShareGroupOffsetsResponseTopic> [0..] = Vec::new();
+        }
+        DeleteShareGroupOffsetsResponseTopic 0 {
+            topic_name: String [0..] = String::new();
+            topic_id: Uuid [0..] = Uuid::default();
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = None;
         }
     }
 }
@@ -1929,6 +2741,10 @@ macro_rules! for_apis {
             35 describe_log_dirs DescribeLogDirsRequest DescribeLogDirsResponse [1, 5] 2;
             36 sasl_authenticate SaslAuthenticateRequest SaslAuthenticateResponse [0, 2] 2;
             37 create_partitions CreatePartitionsRequest CreatePartitionsResponse [0, 3] 2;
+            38 create_delegation_token CreateDelegationTokenRequest CreateDelegationTokenResponse [1, 3] 2;
+            39 renew_delegation_token RenewDelegationTokenRequest RenewDelegationTokenResponse [1, 2] 2;
+            40 expire_delegation_token ExpireDelegationTokenRequest ExpireDelegationTokenResponse [1, 2] 2;
+            41 describe_delegation_token DescribeDelegationTokenRequest DescribeDelegationTokenResponse [1, 3] 2;
             42 delete_groups DeleteGroupsRequest DeleteGroupsResponse [0, 2] 2;
             43 elect_leaders ElectLeadersRequest ElectLeadersResponse [0, 2] 2;
             44 incremental_alter_configs IncrementalAlterConfigsRequest IncrementalAlterConfigsResponse [0, 1] 1;
@@ -1936,20 +2752,36 @@ macro_rules! for_apis {
             46 list_partition_reassignments ListPartitionReassignmentsRequest ListPartitionReassignmentsResponse [0, 0] 0;
             47 offset_delete OffsetDeleteRequest OffsetDeleteResponse [0, 0] 32767;
             48 describe_client_quotas DescribeClientQuotasRequest DescribeClientQuotasResponse [0, 1] 1;
+            49 alter_client_quotas AlterClientQuotasRequest AlterClientQuotasResponse [0, 1] 1;
             50 describe_user_scram_credentials DescribeUserScramCredentialsRequest DescribeUserScramCredentialsResponse [0, 0] 0;
             51 alter_user_scram_credentials AlterUserScramCredentialsRequest AlterUserScramCredentialsResponse [0, 0] 0;
             55 describe_quorum DescribeQuorumRequest DescribeQuorumResponse [0, 2] 0;
             57 update_features UpdateFeaturesRequest UpdateFeaturesResponse [0, 2] 0;
             60 describe_cluster DescribeClusterRequest DescribeClusterResponse [0, 2] 0;
             61 describe_producers DescribeProducersRequest DescribeProducersResponse [0, 0] 0;
+            64 unregister_broker UnregisterBrokerRequest UnregisterBrokerResponse [0, 0] 0;
             65 describe_transactions DescribeTransactionsRequest DescribeTransactionsResponse [0, 0] 0;
             66 list_transactions ListTransactionsRequest ListTransactionsResponse [0, 2] 0;
             68 consumer_group_heartbeat ConsumerGroupHeartbeatRequest ConsumerGroupHeartbeatResponse [0, 1] 0;
             69 consumer_group_describe ConsumerGroupDescribeRequest ConsumerGroupDescribeResponse [0, 1] 0;
             74 list_config_resources ListConfigResourcesRequest ListConfigResourcesResponse [0, 1] 0;
             75 describe_topic_partitions DescribeTopicPartitionsRequest DescribeTopicPartitionsResponse [0, 0] 0;
+            76 share_group_heartbeat ShareGroupHeartbeatRequest ShareGroupHeartbeatResponse [1, 1] 0;
+            77 share_group_describe ShareGroupDescribeRequest ShareGroupDescribeResponse [1, 1] 0;
+            78 share_fetch ShareFetchRequest ShareFetchResponse [1, 2] 0;
+            79 share_acknowledge ShareAcknowledgeRequest ShareAcknowledgeResponse [1, 2] 0;
             80 add_raft_voter AddRaftVoterRequest AddRaftVoterResponse [0, 1] 0;
             81 remove_raft_voter RemoveRaftVoterRequest RemoveRaftVoterResponse [0, 0] 0;
+            83 initialize_share_group_state InitializeShareGroupStateRequest InitializeShareGroupStateResponse [0, 0] 0;
+            84 read_share_group_state ReadShareGroupStateRequest ReadShareGroupStateResponse [0, 0] 0;
+            85 write_share_group_state WriteShareGroupStateRequest WriteShareGroupStateResponse [0, 1] 0;
+            86 delete_share_group_state DeleteShareGroupStateRequest DeleteShareGroupStateResponse [0, 0] 0;
+            87 read_share_group_state_summary ReadShareGroupStateSummaryRequest ReadShareGroupStateSummaryResponse [0, 1] 0;
+            88 streams_group_heartbeat StreamsGroupHeartbeatRequest StreamsGroupHeartbeatResponse [0, 0] 0;
+            89 streams_group_describe StreamsGroupDescribeRequest StreamsGroupDescribeResponse [0, 0] 0;
+            90 describe_share_group_offsets DescribeShareGroupOffsetsRequest DescribeShareGroupOffsetsResponse [0, 1] 0;
+            91 alter_share_group_offsets AlterShareGroupOffsetsRequest AlterShareGroupOffsetsResponse [0, 0] 0;
+            92 delete_share_group_offsets DeleteShareGroupOffsetsRequest DeleteShareGroupOffsetsResponse [0, 0] 0;
         }
     };
 }

@@ -25,9 +25,9 @@ use crate::definitions;
 
 pub(super) const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
-const BROKER_LOGGER: i8 = 8;
+pub(super) const BROKER_LOGGER: i8 = 8;
 const CLIENT_METRICS: i8 = 16;
-const GROUP: i8 = 32;
+pub(super) const GROUP: i8 = 32;
 
 /// The resource types that belong to the cluster but have no configuration in the simulator.
 pub(super) const NOT_SIMULATED: [i8; 2] = [BROKER_LOGGER, CLIENT_METRICS];

@@ -19,7 +19,7 @@ use tribunal_wire::messages::describe_configs::{
     DescribeConfigsSynonym,
 };
 
-use super::configs::{NOT_SIMULATED, TOPIC, resource_of};
+use super::configs::{BROKER_LOGGER, GROUP, NOT_SIMULATED, TOPIC, resource_of};
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{BrokerCluster, number_of};
 use crate::definitions::{self, Definition};
@@ -47,6 +47,9 @@ pub(super) fn describe(request: DescribeConfigsRequest, call: &ClientCall<'_>) -
         let results = request.resources.iter().map(|item| {
             let denial =
                 cluster.need_on_cluster(Operation::DescribeConfigs).err().filter(|_| NOT_SIMULATED.contains(&item.resource_type));
+            if item.resource_type == BROKER_LOGGER && denial.is_none() {
+                return loggers(item, cluster);
+            }
             let configs = known(item).map_err(|error| denial.unwrap_or(error)).and_then(|resource| {
                 // Take the effective values from `Layers`, which covers more configuration keys than the simulated broker's
                 // response.
@@ -56,13 +59,30 @@ pub(super) fn describe(request: DescribeConfigsRequest, call: &ClientCall<'_>) -
             let mut result = answer(item, configs, request.include_synonyms);
             if request.include_documentation {
                 let owner = if item.resource_type == TOPIC { Owner::Topic } else { Owner::Broker };
-                let configs = result.configs.iter_mut();
-                configs.for_each(|config| config.documentation = definitions::documentation(owner, &config.name));
+                // A group's key has the documentation of the broker key that provides its default.
+                let prefix = if item.resource_type == GROUP { "group." } else { "" };
+                for config in &mut result.configs {
+                    config.documentation = definitions::documentation(owner, &format!("{prefix}{}", config.name));
+                }
             }
             result
         });
         CallPlan::answer(&DescribeConfigsResponse { results: results.collect(), ..Default::default() }, at)
     })
+}
+
+/// Describes a broker's loggers (KIP-412). A broker can describe only its own loggers.
+///
+/// Kafka differs: Kafka lists its Log4j loggers. A simulated broker has no loggers, so the list is empty.
+fn loggers(item: &DescribeConfigsResource, cluster: &BrokerCluster<'_>) -> DescribeConfigsResult {
+    let (name, me) = (&item.resource_name, i32::from(cluster.me.0));
+    let message = match name.parse::<i32>() {
+        Ok(id) if id == me => return answer(item, Ok(Vec::new()), false),
+        Ok(_) => format!("Unexpected broker id, expected {me} but received {name}"),
+        Err(_) if name.is_empty() => "Broker id must not be empty".to_owned(),
+        Err(_) => format!("Broker id must be an integer, but it is: {name}"),
+    };
+    DescribeConfigsResult { error_message: Some(message), ..answer(item, Err(ErrorCode::InvalidRequest), false) }
 }
 
 fn answer(
@@ -112,9 +132,22 @@ impl Layers<'_> {
                 set.chain(self.undefined(resource, ConfigSource::DynamicDefault)).collect()
             }
             ConfigResource::Group(_) => {
-                self.0.image.config_of(resource).map(|(key, value)| stored(key, value, ConfigSource::Group)).collect()
+                let mut own: BTreeMap<&str, &str> = self.0.image.config_of(resource).collect();
+                let mut all: Vec<_> = definitions::of_group().map(|key| self.of_group(&key, own.remove(key.name))).collect();
+                all.extend(own.into_iter().map(|(key, value)| stored(key, value, ConfigSource::Group)));
+                all.sort_by(|one, other| one.name.cmp(&other.name));
+                all
             }
         }
+    }
+
+    fn of_group(&self, key: &Definition, own: Option<&str>) -> DescribeConfigsResourceResult {
+        let mut synonyms: Vec<_> = own.map(|value| synonym(key.name, value.to_owned(), ConfigSource::Group)).into_iter().collect();
+        match definitions::group_default(key.name) {
+            Some(server) => synonyms.extend(self.of_server(&[server.name])),
+            None => synonyms.extend(key.default.map(|value| synonym(key.name, value.to_owned(), ConfigSource::Default))),
+        }
+        entry(key, synonyms, None)
     }
 
     /// Describes the keys that were set on a resource although Kafka does not define them, such as keys with a listener prefix.

@@ -13,6 +13,7 @@ mod configs;
 mod consumer_group_records;
 mod consumer_groups;
 mod describe_configs;
+mod disabled;
 mod errors;
 mod fetch;
 mod group_admin;
@@ -39,9 +40,12 @@ use tribunal_wire::{APIS, Api, Reader, Version, Wire, WireError, messages};
 use crate::call::{CallPlan, ClientCall};
 
 macro_rules! handlers {
-    ($($key:literal $module:ident $request:ident => $handler:path;)*) => {
+    ($($key:literal $module:ident $request:ident => $handler:path;)*
+     disabled: $($off_key:literal $off_module:ident $off_request:ident => $off_handler:path;)*) => {
         /// The keys of the supported APIs.
         pub(crate) const SERVED: &[i16] = &[$($key),*];
+        /// The keys of the APIs that are advertised but always respond with an error.
+        pub(crate) const DISABLED: &[i16] = &[$($off_key),*];
 
         /// Parses a request body and starts handling the request. Bytes after the last field are ignored, because librdkafka
         /// appends 3 extra bytes to some requests.
@@ -50,6 +54,7 @@ macro_rules! handlers {
         pub(crate) fn begin(key: i16, input: &mut Reader, call: &ClientCall<'_>) -> Result<CallPlan, WireError> {
             let plan = match key {
                 $($key => $handler(messages::$module::$request::read(input, call.at)?, call),)*
+                $($off_key => $off_handler(messages::$off_module::$off_request::read(input, call.at)?, call),)*
                 _ => CallPlan::Close,
             };
             Ok(errors::for_version(plan, key, call.at))
@@ -113,6 +118,33 @@ handlers! {
     75 describe_topic_partitions DescribeTopicPartitionsRequest => metadata::describe_topic_partitions;
     80 add_raft_voter AddRaftVoterRequest => voters::add;
     81 remove_raft_voter RemoveRaftVoterRequest => voters::remove;
+
+    disabled:
+    38 create_delegation_token CreateDelegationTokenRequest => disabled::create_token;
+    39 renew_delegation_token RenewDelegationTokenRequest => disabled::renew_token;
+    40 expire_delegation_token ExpireDelegationTokenRequest => disabled::expire_token;
+    41 describe_delegation_token DescribeDelegationTokenRequest => disabled::describe_tokens;
+    49 alter_client_quotas AlterClientQuotasRequest => disabled::alter_quotas;
+    64 unregister_broker UnregisterBrokerRequest => disabled::unregister_broker;
+    76 share_group_heartbeat ShareGroupHeartbeatRequest => disabled::share_heartbeat;
+    77 share_group_describe ShareGroupDescribeRequest => disabled::describe_share_groups;
+    78 share_fetch ShareFetchRequest => disabled::share_fetch;
+    79 share_acknowledge ShareAcknowledgeRequest => disabled::share_acknowledge;
+    83 initialize_share_group_state InitializeShareGroupStateRequest => disabled::initialize_share_state;
+    84 read_share_group_state ReadShareGroupStateRequest => disabled::read_share_state;
+    85 write_share_group_state WriteShareGroupStateRequest => disabled::write_share_state;
+    86 delete_share_group_state DeleteShareGroupStateRequest => disabled::delete_share_state;
+    87 read_share_group_state_summary ReadShareGroupStateSummaryRequest => disabled::read_share_summary;
+    88 streams_group_heartbeat StreamsGroupHeartbeatRequest => disabled::streams_heartbeat;
+    89 streams_group_describe StreamsGroupDescribeRequest => disabled::describe_streams_groups;
+    90 describe_share_group_offsets DescribeShareGroupOffsetsRequest => disabled::describe_share_offsets;
+    91 alter_share_group_offsets AlterShareGroupOffsetsRequest => disabled::alter_share_offsets;
+    92 delete_share_group_offsets DeleteShareGroupOffsetsRequest => disabled::delete_share_offsets;
+}
+
+/// Returns whether the brokers list an API in their ApiVersions responses.
+fn is_advertised(api: &Api) -> bool {
+    SERVED.contains(&api.key) || DISABLED.contains(&api.key)
 }
 
 /// Whether the server supports a given API and version.
@@ -125,8 +157,7 @@ pub(crate) enum ServedApi {
 }
 
 pub(crate) fn served(key: i16, version: i16) -> ServedApi {
-    let api: Option<&Api> = APIS.iter().find(|api| api.key == key && SERVED.contains(&key));
-    match api {
+    match APIS.iter().find(|api| api.key == key).filter(|api| is_advertised(api)) {
         Some(api) if (api.first..=api.last).contains(&version) => {
             ServedApi::Yes(Version { number: version, is_flexible: version >= api.flexible })
         }

@@ -8,7 +8,7 @@ use tribunal_wire::messages::api_versions::{
 };
 use tribunal_wire::{APIS, Api, Version};
 
-use super::SERVED;
+use super::is_advertised;
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{BrokerCluster, OnWire as _};
 
@@ -78,7 +78,7 @@ fn answer(cluster: &BrokerCluster<'_>, at: Version) -> CallPlan {
         ..Default::default()
     });
     let body = ApiVersionsResponse {
-        api_keys: APIS.iter().filter(|api| SERVED.contains(&api.key)).map(version_of).collect(),
+        api_keys: APIS.iter().filter(|api| is_advertised(api)).map(version_of).collect(),
         supported_features: supported.collect(),
         finalized_features_epoch: cluster.image.end().on_wire(),
         finalized_features: finalized.collect(),

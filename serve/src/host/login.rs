@@ -1,4 +1,4 @@
-//! Passes each client's identity to the simulator, and reports rejected clients to the user.
+//! Passes each client's identity to the simulator, and reports rejected clients and unsupported requests to the user.
 
 use std::cell::Ref;
 use std::collections::BTreeSet;
@@ -8,8 +8,10 @@ use tribunal::event::Event;
 use tribunal::protocol::{MetadataRequest, MetadataResponse};
 use tribunal::security::{ANONYMOUS, Identity, Login};
 use tribunal::sim::world::World;
+use tribunal_wire::NAMES;
 
 use super::{Host, REFUSALS_MAX};
+use crate::apis;
 use crate::call::CallPlan;
 use crate::connection::{Address, ClientConnection, End};
 use crate::security::sasl::SaslStep;
@@ -82,6 +84,16 @@ impl Host {
         if let Some(text) = refusals::text_of(event) {
             self.report(format!("rejected: {text}"));
         }
+    }
+
+    /// Reports an unsupported request, once per client and request type.
+    pub(super) fn report_refusal(&mut self, key: i16, version: i16, client: &str) {
+        // An unknown API key is probably garbage rather than a real request.
+        let Some((_, name)) = NAMES.iter().find(|(known, _)| *known == key) else { return };
+        let client = if client.is_empty() { "a client" } else { client };
+        let is_known = apis::SERVED.contains(&key);
+        let what = if is_known { format!("{name} version {version}") } else { (*name).to_owned() };
+        self.report(format!("{client} requested {what}, which is not supported"));
     }
 
     pub(super) fn report(&mut self, text: String) {

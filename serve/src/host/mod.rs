@@ -30,7 +30,7 @@ use tribunal::sim::outside::Reachable;
 use tribunal::sim::world::World;
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::TraceError;
-use tribunal_wire::{NAMES, Reader, RequestHeader};
+use tribunal_wire::{Reader, RequestHeader};
 
 use crate::apis::{self, ServedApi, served, versions};
 use crate::call::{CallPlan, ClientCall};
@@ -377,6 +377,9 @@ impl Host {
         let call = ClientCall { at, client: &client, cluster, fetch_max, vault: &self.security.vault, sessions: &port.sessions };
         let plan = apis::begin(key, &mut input, &call).map_err(|_| End::Refused)?;
         self.harms.decide(token, key, &call, &plan);
+        if apis::DISABLED.contains(&key) {
+            self.report_refusal(key, version, &client);
+        }
         if let Some(connection) = self.connections.get_mut(&token)
             && let Some(number) = connection.number
             && world.harms_answers()
@@ -455,16 +458,6 @@ impl Host {
             End::NotKafka(_) | End::Gone | End::Refused => {}
         }
         self.end(token, world);
-    }
-
-    /// Reports an unsupported request, once per client and request type.
-    fn report_refusal(&mut self, key: i16, version: i16, client: &str) {
-        // An unknown API key is probably garbage rather than a real request.
-        let Some((_, name)) = NAMES.iter().find(|(known, _)| *known == key) else { return };
-        let client = if client.is_empty() { "a client" } else { client };
-        let is_known = apis::SERVED.contains(&key);
-        let what = if is_known { format!("{name} version {version}") } else { (*name).to_owned() };
-        self.report(format!("{client} requested {what}, which is not supported"));
     }
 
     /// Closes connections that have been idle for `connections.max.idle.ms`.

@@ -995,7 +995,7 @@ fn each_version_of_each_api_has_the_errors_of_kafka() {
     let differences: Vec<_> = RECORDED.lines().zip(told.lines()).filter(|(kafka, here)| kafka != here).collect();
     assert!(differences.is_empty(), "Kafka's answers, and those here: {differences:#?}");
     assert_eq!(told.lines().count(), RECORDED.lines().count());
-    for api in APIS {
+    for api in APIS.iter().filter(|api| !crate::disabled::covers(api.key)) {
         let name = NAMES.iter().find(|(key, _)| *key == api.key).map_or("?", |(_, name)| name);
         assert!(RECORDED.lines().any(|line| line.split('\t').next() == Some(name)), "{name} is asked nothing");
     }

@@ -9,6 +9,8 @@
 
 mod by_version;
 mod client;
+mod config_resources;
+mod disabled;
 mod groups;
 mod operators;
 mod sockets;

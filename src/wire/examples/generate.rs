@@ -72,6 +72,30 @@ const SERVED: &[&str] = &[
     "RemoveRaftVoter",
 ];
 
+/// The APIs that Tribunal advertises, as every Kafka broker does, but answers only with an error.
+const DISABLED: &[&str] = &[
+    "CreateDelegationToken",
+    "RenewDelegationToken",
+    "ExpireDelegationToken",
+    "DescribeDelegationToken",
+    "AlterClientQuotas",
+    "UnregisterBroker",
+    "ShareGroupHeartbeat",
+    "ShareGroupDescribe",
+    "ShareFetch",
+    "ShareAcknowledge",
+    "InitializeShareGroupState",
+    "ReadShareGroupState",
+    "WriteShareGroupState",
+    "DeleteShareGroupState",
+    "ReadShareGroupStateSummary",
+    "StreamsGroupHeartbeat",
+    "StreamsGroupDescribe",
+    "DescribeShareGroupOffsets",
+    "AlterShareGroupOffsets",
+    "DeleteShareGroupOffsets",
+];
+
 /// The record keys and values that consumers of `__consumer_offsets` receive.
 const GROUP_RECORDS: &[&str] = &[
     "OffsetCommitKey",
@@ -118,7 +142,7 @@ fn main() -> Outcome<()> {
         let name = text(&request["name"]);
         let name = name.strip_suffix("Request").ok_or("the name of a request definition must end in `Request`")?;
         writeln!(names, "    ({}, {name:?}),", number(&request["apiKey"]))?;
-        if !takes_all && !SERVED.contains(&name) || text(&request["validVersions"]) == "none" {
+        if !takes_all && !SERVED.contains(&name) && !DISABLED.contains(&name) || text(&request["validVersions"]) == "none" {
             continue;
         }
         let response = messages.iter().find(|message| text(&message["name"]) == format!("{name}Response"));

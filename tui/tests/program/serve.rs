@@ -353,7 +353,7 @@ fn a_request_that_is_not_served_is_named_with_its_client() {
     let ready = served.line();
     let mut errors = served.errors();
     let address = ready.split(['=', ',']).nth(1).expect("it says where it listens").to_owned();
-    for (key, name) in [(49, "AlterClientQuotas"), (49, ""), (64, "UnregisterBroker")] {
+    for (key, name) in [(71, "GetTelemetrySubscriptions"), (71, ""), (72, "PushTelemetry")] {
         let mut client = Client::connect(&address);
         client.send(key, Version { number: 0, is_flexible: false }, &0_i32);
         assert!(client.receive::<i32>(Version { number: 0, is_flexible: false }, false).is_none(), "the connection is closed");
@@ -361,6 +361,9 @@ fn a_request_that_is_not_served_is_named_with_its_client() {
             assert_eq!(next_line(&mut errors), format!("tests requested {name}, which is not supported"));
         }
     }
+    // The body of this DescribeDelegationToken request is an empty list, and the response starts with the error code.
+    assert_eq!(Client::connect(&address).ask::<i16>(41, 1, 2, &0_i32), Some(64));
+    assert_eq!(next_line(&mut errors), "tests requested DescribeDelegationToken, which is not supported");
 }
 
 #[test]

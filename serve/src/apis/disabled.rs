@@ -1,0 +1,203 @@
+//! The APIs of features that Tribunal does not model: delegation tokens, share groups, Streams groups, changes to client quotas and
+//! unregistering a broker.
+//!
+//! A Kafka broker advertises these APIs even if the feature is disabled, and clients such as franz-go derive the broker's release
+//! from the advertised APIs. Each handler responds like a broker that has no `delegation.token.secret.key` and has `share.version`
+//! and `streams.version` at level 0. No request succeeds.
+//!
+//! The telemetry APIs are not advertised, because Kafka advertises them only if a metrics plugin is installed (KIP-714).
+
+use tribunal::error::ErrorCode;
+use tribunal::security::{ANONYMOUS, Identity, Operation};
+use tribunal_wire::messages::alter_client_quotas::{
+    AlterClientQuotasRequest, AlterClientQuotasResponse, AnsweredEntityData, AnsweredEntryData, EntityData,
+};
+use tribunal_wire::messages::alter_share_group_offsets::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse};
+use tribunal_wire::messages::create_delegation_token::{CreateDelegationTokenRequest, CreateDelegationTokenResponse};
+use tribunal_wire::messages::delete_share_group_offsets::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse};
+use tribunal_wire::messages::describe_delegation_token::{DescribeDelegationTokenRequest, DescribeDelegationTokenResponse};
+use tribunal_wire::messages::describe_share_group_offsets::{
+    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse, DescribeShareGroupOffsetsResponseGroup,
+};
+use tribunal_wire::messages::expire_delegation_token::{ExpireDelegationTokenRequest, ExpireDelegationTokenResponse};
+use tribunal_wire::messages::renew_delegation_token::{RenewDelegationTokenRequest, RenewDelegationTokenResponse};
+use tribunal_wire::messages::share_acknowledge::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
+use tribunal_wire::messages::share_fetch::{ShareFetchRequest, ShareFetchResponse};
+use tribunal_wire::messages::share_group_describe::{self, ShareGroupDescribeRequest, ShareGroupDescribeResponse};
+use tribunal_wire::messages::share_group_heartbeat::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
+use tribunal_wire::messages::streams_group_describe::{self, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse};
+use tribunal_wire::messages::streams_group_heartbeat::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+use tribunal_wire::messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
+
+use super::reasons::NO_RIGHT;
+use crate::call::{CallPlan, ClientCall};
+
+const UNSUPPORTED_VERSION: i16 = 35;
+const DELEGATION_TOKEN_AUTH_DISABLED: i16 = 61;
+const DELEGATION_TOKEN_REQUEST_NOT_ALLOWED: i16 = 64;
+
+/// Kafka's default message for UNSUPPORTED_VERSION.
+const UNSUPPORTED_MESSAGE: &str = "The version of API is not supported.";
+
+/// Returns the error code and the value of the timestamp fields for a delegation token request. Kafka rejects an unauthenticated
+/// client before it checks whether tokens are enabled. Source: `KafkaApis.allowTokenRequests`.
+fn token_error(call: &ClientCall<'_>) -> (i16, i64) {
+    if user(call) == ANONYMOUS { (DELEGATION_TOKEN_REQUEST_NOT_ALLOWED, -1) } else { (DELEGATION_TOKEN_AUTH_DISABLED, 0) }
+}
+
+fn user<'c>(call: &ClientCall<'c>) -> &'c str {
+    call.cluster.client.map_or(ANONYMOUS, Identity::user)
+}
+
+pub(super) fn create_token(request: CreateDelegationTokenRequest, call: &ClientCall<'_>) -> CallPlan {
+    let (error_code, timestamp) = token_error(call);
+    let requester = ("User".to_owned(), user(call).to_owned());
+    let (principal_type, principal_name) = match request.owner_principal_name.filter(|name| !name.is_empty()) {
+        Some(name) => (request.owner_principal_type.unwrap_or_default(), name),
+        None => requester.clone(),
+    };
+    let response = CreateDelegationTokenResponse {
+        error_code,
+        principal_type,
+        principal_name,
+        token_requester_principal_type: requester.0,
+        token_requester_principal_name: requester.1,
+        issue_timestamp_ms: timestamp,
+        expiry_timestamp_ms: timestamp,
+        max_timestamp_ms: timestamp,
+        ..Default::default()
+    };
+    CallPlan::answer(&response, call.at)
+}
+
+pub(super) fn renew_token(_: RenewDelegationTokenRequest, call: &ClientCall<'_>) -> CallPlan {
+    let (error_code, expiry_timestamp_ms) = token_error(call);
+    CallPlan::answer(&RenewDelegationTokenResponse { error_code, expiry_timestamp_ms, ..Default::default() }, call.at)
+}
+
+pub(super) fn expire_token(_: ExpireDelegationTokenRequest, call: &ClientCall<'_>) -> CallPlan {
+    let (error_code, expiry_timestamp_ms) = token_error(call);
+    CallPlan::answer(&ExpireDelegationTokenResponse { error_code, expiry_timestamp_ms, ..Default::default() }, call.at)
+}
+
+pub(super) fn describe_tokens(_: DescribeDelegationTokenRequest, call: &ClientCall<'_>) -> CallPlan {
+    let (error_code, _) = token_error(call);
+    CallPlan::answer(&DescribeDelegationTokenResponse { error_code, ..Default::default() }, call.at)
+}
+
+/// Returns the error for an admin request that requires `operation` on the cluster.
+///
+/// Kafka differs: Kafka has no way to disable these requests, so it executes them.
+fn admin_error(call: &ClientCall<'_>, operation: Operation, feature: &str) -> (i16, Option<String>) {
+    match call.cluster.need_on_cluster(operation) {
+        Ok(()) => (UNSUPPORTED_VERSION, Some(format!("Tribunal does not support {feature}."))),
+        Err(denial) => (denial.number(), Some(NO_RIGHT.to_owned())),
+    }
+}
+
+pub(super) fn alter_quotas(request: AlterClientQuotasRequest, call: &ClientCall<'_>) -> CallPlan {
+    let (error_code, error_message) = admin_error(call, Operation::AlterConfigs, "client quotas");
+    let entity =
+        |EntityData { entity_type, entity_name, .. }| AnsweredEntityData { entity_type, entity_name, ..Default::default() };
+    let entries = request.entries.into_iter().map(|entry| AnsweredEntryData {
+        error_code,
+        error_message: error_message.clone(),
+        entity: entry.entity.into_iter().map(entity).collect(),
+        ..Default::default()
+    });
+    CallPlan::answer(&AlterClientQuotasResponse { entries: entries.collect(), ..Default::default() }, call.at)
+}
+
+pub(super) fn unregister_broker(_: UnregisterBrokerRequest, call: &ClientCall<'_>) -> CallPlan {
+    let (error_code, error_message) = admin_error(call, Operation::Alter, "unregistering a broker");
+    CallPlan::answer(&UnregisterBrokerResponse { error_code, error_message, ..Default::default() }, call.at)
+}
+
+pub(super) fn share_heartbeat(_: ShareGroupHeartbeatRequest, call: &ClientCall<'_>) -> CallPlan {
+    CallPlan::answer(&ShareGroupHeartbeatResponse { error_code: UNSUPPORTED_VERSION, ..Default::default() }, call.at)
+}
+
+pub(super) fn describe_share_groups(request: ShareGroupDescribeRequest, call: &ClientCall<'_>) -> CallPlan {
+    let group = |group_id| share_group_describe::DescribedGroup { error_code: UNSUPPORTED_VERSION, group_id, ..Default::default() };
+    let groups = request.group_ids.into_iter().map(group).collect();
+    CallPlan::answer(&ShareGroupDescribeResponse { groups, ..Default::default() }, call.at)
+}
+
+pub(super) fn share_fetch(_: ShareFetchRequest, call: &ClientCall<'_>) -> CallPlan {
+    CallPlan::answer(&ShareFetchResponse { error_code: UNSUPPORTED_VERSION, ..Default::default() }, call.at)
+}
+
+pub(super) fn share_acknowledge(_: ShareAcknowledgeRequest, call: &ClientCall<'_>) -> CallPlan {
+    CallPlan::answer(&ShareAcknowledgeResponse { error_code: UNSUPPORTED_VERSION, ..Default::default() }, call.at)
+}
+
+/// Returns the error for a request to the share coordinator. Without share groups, `__share_group_state` does not exist, so no
+/// broker is a share coordinator.
+fn share_state_error(call: &ClientCall<'_>, action: &str) -> (i16, Option<String>) {
+    match call.cluster.need_on_cluster(Operation::ClusterAction) {
+        Ok(()) => (ErrorCode::NotCoordinator.number(), Some(format!("Unable to {action}: This is not the correct coordinator."))),
+        Err(denial) => (denial.number(), Some(NO_RIGHT.to_owned())),
+    }
+}
+
+/// Defines the handlers of the share coordinator's APIs, which have the same structure but distinct message types.
+macro_rules! share_state_handlers {
+    ($($handler:ident $module:ident $request:ident $response:ident $result:ident $action:literal;)*) => {$(
+        pub(super) fn $handler(request: tribunal_wire::messages::$module::$request, call: &ClientCall<'_>) -> CallPlan {
+            use tribunal_wire::messages::$module::{$response, $result, PartitionData, PartitionResult};
+            let (error_code, message) = share_state_error(call, $action);
+            let partition = |PartitionData { partition, .. }| {
+                PartitionResult { partition, error_code, error_message: message.clone(), ..Default::default() }
+            };
+            let results = request.topics.into_iter().map(|topic| $result {
+                topic_id: topic.topic_id,
+                partitions: topic.partitions.into_iter().map(partition).collect(),
+                ..Default::default()
+            });
+            CallPlan::answer(&$response { results: results.collect(), ..Default::default() }, call.at)
+        }
+    )*};
+}
+
+share_state_handlers! {
+    initialize_share_state initialize_share_group_state InitializeShareGroupStateRequest InitializeShareGroupStateResponse
+        InitializeStateResult "initialize share group state";
+    read_share_state read_share_group_state ReadShareGroupStateRequest ReadShareGroupStateResponse
+        ReadStateResult "read share group state";
+    write_share_state write_share_group_state WriteShareGroupStateRequest WriteShareGroupStateResponse
+        WriteStateResult "write share group state";
+    delete_share_state delete_share_group_state DeleteShareGroupStateRequest DeleteShareGroupStateResponse
+        DeleteStateResult "delete share group state";
+    read_share_summary read_share_group_state_summary ReadShareGroupStateSummaryRequest ReadShareGroupStateSummaryResponse
+        ReadStateSummaryResult "read share group state summary";
+}
+
+pub(super) fn streams_heartbeat(_: StreamsGroupHeartbeatRequest, call: &ClientCall<'_>) -> CallPlan {
+    CallPlan::answer(&StreamsGroupHeartbeatResponse { error_code: UNSUPPORTED_VERSION, ..Default::default() }, call.at)
+}
+
+pub(super) fn describe_streams_groups(request: StreamsGroupDescribeRequest, call: &ClientCall<'_>) -> CallPlan {
+    let group =
+        |group_id| streams_group_describe::DescribedGroup { error_code: UNSUPPORTED_VERSION, group_id, ..Default::default() };
+    let groups = request.group_ids.into_iter().map(group).collect();
+    CallPlan::answer(&StreamsGroupDescribeResponse { groups, ..Default::default() }, call.at)
+}
+
+pub(super) fn describe_share_offsets(request: DescribeShareGroupOffsetsRequest, call: &ClientCall<'_>) -> CallPlan {
+    let groups = request.groups.into_iter().map(|group| DescribeShareGroupOffsetsResponseGroup {
+        group_id: group.group_id,
+        error_code: UNSUPPORTED_VERSION,
+        ..Default::default()
+    });
+    CallPlan::answer(&DescribeShareGroupOffsetsResponse { groups: groups.collect(), ..Default::default() }, call.at)
+}
+
+pub(super) fn alter_share_offsets(_: AlterShareGroupOffsetsRequest, call: &ClientCall<'_>) -> CallPlan {
+    let (error_code, error_message) = (UNSUPPORTED_VERSION, Some(UNSUPPORTED_MESSAGE.to_owned()));
+    CallPlan::answer(&AlterShareGroupOffsetsResponse { error_code, error_message, ..Default::default() }, call.at)
+}
+
+pub(super) fn delete_share_offsets(_: DeleteShareGroupOffsetsRequest, call: &ClientCall<'_>) -> CallPlan {
+    let (error_code, error_message) = (UNSUPPORTED_VERSION, Some(UNSUPPORTED_MESSAGE.to_owned()));
+    CallPlan::answer(&DeleteShareGroupOffsetsResponse { error_code, error_message, ..Default::default() }, call.at)
+}
