@@ -72,7 +72,7 @@ const SERVED: &[&str] = &[
     "RemoveRaftVoter",
 ];
 
-/// The APIs that Tribunal advertises, as every Kafka broker does, but answers only with an error.
+/// The APIs that Tribunal advertises, as every Kafka broker does, but rejects with an error.
 const DISABLED: &[&str] = &[
     "CreateDelegationToken",
     "RenewDelegationToken",
