@@ -32,7 +32,7 @@ use tribunal::sim::outside::Reachable;
 use tribunal::sim::world::World;
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::TraceError;
-use tribunal_wire::{NAMES, Reader, RequestHeader};
+use tribunal_wire::{Reader, RequestHeader};
 
 use crate::apis::{self, ServedApi, served, versions};
 use crate::call::{CallPlan, ClientCall};
@@ -65,7 +65,7 @@ const UNSENT_MAX: usize = 200 << 20;
 /// The maximum number of distinct messages about rejected requests.
 const REFUSALS_MAX: usize = 1_000;
 
-const WAKER: Token = Token(0);
+const WAKER: Token = Token(CONNECTIONS - 1);
 /// The first `mio` token for client connections. Listeners use their broker IDs as tokens.
 const CONNECTIONS: usize = 1_000;
 
@@ -107,7 +107,7 @@ impl Host {
     /// Returns an error if a port is in use or the system cannot create sockets.
     pub fn open(mut endpoints: Endpoints, brokers: impl Iterator<Item = BrokerId>, now: Instant) -> Result<Self, AddressError> {
         let failed = |address, why: std::io::Error| AddressError::Taken { address, why: why.to_string() };
-        let first = endpoints.listener(BrokerId(1));
+        let first = endpoints.first_listener();
         let poll = Poll::new().map_err(|why| failed(first, why))?;
         let waker = Waker::new(poll.registry(), WAKER).map_err(|why| failed(first, why))?;
         let caller = Caller::new(waker);
@@ -387,6 +387,9 @@ impl Host {
             return Ok(());
         }
         self.harms.decide(token, key, &call, &plan);
+        if apis::DISABLED.contains(&key) {
+            self.report_refusal(key, version, &client);
+        }
         if let Some(connection) = self.connections.get_mut(&token)
             && let Some(number) = connection.number
             && world.harms_answers()
@@ -465,16 +468,6 @@ impl Host {
             End::NotKafka(_) | End::Gone | End::Refused => {}
         }
         self.end(token, world);
-    }
-
-    /// Reports an unsupported request, once per client and request type.
-    fn report_refusal(&mut self, key: i16, version: i16, client: &str) {
-        // An unknown API key is probably garbage rather than a real request.
-        let Some((_, name)) = NAMES.iter().find(|(known, _)| *known == key) else { return };
-        let client = if client.is_empty() { "a client" } else { client };
-        let is_known = apis::SERVED.contains(&key);
-        let what = if is_known { format!("{name} version {version}") } else { (*name).to_owned() };
-        self.report(format!("{client} requested {what}, which is not supported"));
     }
 
     /// Closes a connection.
