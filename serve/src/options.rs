@@ -8,8 +8,14 @@ use crate::control::{ControlError, TopicOptions, create_internal_topics, create_
 
 /// The keys that determine how quickly the controller detects a failed broker. They are valid only in combination.
 const FAST_FAILOVER: [(&str, i64); 2] = [("broker.session.timeout.ms", 1_000), ("broker.heartbeat.interval.ms", 250)];
-/// Kafka's default of 50 partitions for each internal topic would take most of the startup time.
-const SMALL_INTERNAL_TOPICS: [(&str, i64); 2] = [("offsets.topic.num.partitions", 3), ("transaction.state.log.num.partitions", 3)];
+/// The other defaults of a fixture.
+const FAST_START: [(&str, i64); 3] = [
+    // Kafka's default of 50 partitions for each internal topic would take most of the startup time.
+    ("offsets.topic.num.partitions", 3),
+    ("transaction.state.log.num.partitions", 3),
+    // A follower starts to replicate a new topic only after its current fetch returns, which takes 500 ms by default.
+    ("replica.fetch.wait.max.ms", 25),
+];
 
 /// The brokers, settings and topics of a served cluster. By default, the cluster has three brokers with Kafka's settings.
 ///
@@ -34,7 +40,7 @@ pub struct ClusterOptions {
 }
 
 impl ClusterOptions {
-    /// Returns the options for a short test. The internal topics exist from the start with three partitions each, and the
+    /// Returns the options for a short test. The internal topics exist from the start with three partitions each, followers notice a new topic within 25 ms, and the
     /// controller detects a failed broker after one second instead of nine.
     pub fn fixture() -> Self {
         Self { is_fixture: true, ..Self::default() }
@@ -75,13 +81,15 @@ impl ClusterOptions {
                 self.configure(config);
             }
         }
-        Scenario::from_values(&values, 1, base.map_or("options", |scenario| &scenario.file)).map(Some)
+        // The base scenario is valid, so an error concerns the options. The text that it points to was generated.
+        let of_options = |error| ScenarioError { file: "invalid cluster option".to_owned(), ..error };
+        Scenario::from_values(&values, 1, base.map_or("options", |scenario| &scenario.file)).map(Some).map_err(of_options)
     }
 
     fn configure(&self, config: &mut Table) {
         config.extend(self.config.iter().map(|(key, value)| (key.clone(), value.as_str().into())));
         let has_failover = FAST_FAILOVER.iter().any(|(key, _)| config.contains_key(*key));
-        let defaults = FAST_FAILOVER.into_iter().filter(|_| !has_failover).chain(SMALL_INTERNAL_TOPICS);
+        let defaults = FAST_FAILOVER.into_iter().filter(|_| !has_failover).chain(FAST_START);
         for (key, value) in defaults.filter(|_| self.is_fixture) {
             config.entry(key).or_insert(value.into());
         }

@@ -127,7 +127,7 @@ impl Served {
         isolation: Isolation,
     ) -> Result<Vec<TopicRecord>, ControlError> {
         let topic = topic.to_owned();
-        self.on_cluster(move |cluster| cluster.control.records(&cluster.live, &topic, partition, isolation))?
+        self.on_cluster(move |cluster| cluster.control.records(&mut cluster.live, &topic, partition, isolation))?
     }
 
     /// Waits for a [`Condition`], such as `100 records in orders` or `group packers has no lag`. After a timeout, the error

@@ -6,8 +6,12 @@ use tribunal::event::is_internal;
 use tribunal::ids::{BrokerId, Offset, ProcessId, TopicPartition};
 use tribunal::live::Live;
 use tribunal::log::PartitionLog;
+use tribunal::time::Duration;
 
 use super::{ClusterControl, ControlError, ControlErrorKind, suggestion};
+
+/// The longest time that a healthy follower takes to fetch a record, with the default `replica.fetch.wait.max.ms`.
+const REPLICATION_MAX: Duration = Duration::from_millis(510);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
@@ -112,18 +116,27 @@ impl ClusterControl {
         })
     }
 
-    /// Returns the records below the high watermark of one partition or of all partitions, ordered by partition and offset.
+    /// Returns the records below the high watermark of one partition or of all partitions, ordered by partition and offset. If a
+    /// leader has records that are not replicated yet, the method first waits up to half a second for them.
     ///
     /// Returns an error if the partition does not exist, none of its in-sync replicas is running, or its log is damaged.
     pub fn records(
         &self,
-        live: &Live,
+        live: &mut Live,
         topic: &str,
         partition: Option<u32>,
         isolation: Isolation,
     ) -> Result<Vec<TopicRecord>, ControlError> {
+        let partitions = self.find_partitions(live, topic, partition)?;
+        // A record that was just acknowledged with `acks=1` is committed a moment later, and a test expects to see it.
+        let deadline = live.now().plus(REPLICATION_MAX);
+        let is_behind =
+            |live: &Live, partition| self.committed_log(live, partition).is_some_and(|it| it.high_watermark < it.log.end_offset());
+        while partitions.iter().any(|partition| is_behind(live, *partition)) && live.now() < deadline && !live.is_over() {
+            live.wait(Duration::ZERO);
+        }
         let mut records = Vec::new();
-        for partition in self.find_partitions(live, topic, partition)? {
+        for partition in partitions {
             let CommittedLog { broker, log, high_watermark } = self.readable_log(live, partition)?;
             let disk = live.disk(ProcessId::Broker(broker));
             let stored = log.inspect_records(high_watermark, isolation == Isolation::ReadCommitted, disk).map_err(|why| {

@@ -88,6 +88,6 @@ pub(crate) fn create_internal_topics(live: &mut Live) {
         // If a scenario asks for more replicas than there are brokers, its clients should get Kafka's error for that.
         let _ = create_topic(live, &TopicOptions::new(name));
     }
-    // The coordinators load their partitions.
-    live.wait(Duration::from_millis(10));
+    // The coordinators load their partitions, and the followers start to fetch them.
+    live.wait(Duration::from_millis(30));
 }

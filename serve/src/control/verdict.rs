@@ -68,8 +68,9 @@ impl ClusterControl {
     /// they choose the partition of a key, and they may not use Kafka at all. A test with a fault must still use Kafka.
     #[must_use]
     pub fn fixture_verdict(&self, live: &Live, requirements: Requirements) -> Verdict {
+        let may_be_idle = live.fault_specs().is_empty() || requirements.allows(Allowance::Idle);
         let mut verdict = self.verdict(live, &requirements.allow(Allowance::Unread).allow(Allowance::Scattered));
-        if live.fault_specs().is_empty() {
+        if may_be_idle {
             let idle = verdict.failures.extract_if(.., |failure| failure.kind == FailureKind::NothingTested);
             verdict.allowed.extend(idle);
         }

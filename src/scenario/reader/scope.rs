@@ -218,7 +218,9 @@ impl NamesInScope {
         let names = all.clone().filter(|name| !(self.has_applications && is_internal(name)));
         match nearest(topic, all) {
             Some(name) => wrong.help(format!("did you mean `{name}`?")),
-            None if names.clone().next().is_none() => wrong.help("neither [[topics]] nor [[admin]] creates a topic"),
+            None if names.clone().next().is_none() => {
+                wrong.help("no topic exists yet; create it first, for example in [[topics]] or [[admin]]")
+            }
             None => wrong.help(format!("the topics are {}", names.map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", "))),
         }
     }

@@ -202,7 +202,7 @@ impl Verdict {
         let mut confirmed: Vec<String> =
             clauses.into_iter().filter_map(|(holds, clause)| holds.then_some(clause)).chain(met).collect();
         if confirmed.is_empty() {
-            confirmed.push("the application succeeded, but none of its records could be checked".to_owned());
+            confirmed.push("no check failed, but no record could be checked".to_owned());
         }
         if findings.stored > findings.written && !has_written {
             self.not_tested.push("durability, because records that are sent with acks=0 are never acknowledged".to_owned());

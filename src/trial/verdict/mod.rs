@@ -199,7 +199,9 @@ impl fmt::Display for Verdict {
     /// Writes the conclusion, followed by one line for each failure, each warning and each part that was not tested.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.conclusion())?;
-        let failures = self.failures.iter().map(|failure| (failure.check, &failure.detail));
+        // A problem is labeled with the name that allows it, because some checks keep a former name for programs.
+        let label = |failure: &FailureReason| Allowance::from_name(failure.check).map_or(failure.check, Allowance::name);
+        let failures = self.failures.iter().map(|failure| (label(failure), &failure.detail));
         let warnings = self.warnings.iter().map(|text| ("warning", text));
         let mut lines = failures.chain(warnings).chain(self.not_tested.iter().map(|text| ("not tested", text)));
         lines.try_for_each(|(label, text)| write!(f, "\n  {label}: {}", escaped(text.as_bytes())))

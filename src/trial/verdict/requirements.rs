@@ -86,6 +86,12 @@ impl Requirements {
         self
     }
 
+    /// Returns whether a kind of problem has been passed to [`Requirements::allow`].
+    #[must_use]
+    pub fn allows(&self, problem: Allowance) -> bool {
+        self.allowed.contains(&problem)
+    }
+
     /// Returns whether the requirements say which records the test must produce.
     pub(super) fn is_specific(&self) -> bool {
         !(self.counts.is_empty() && self.each.is_empty() && self.last_values.is_empty())

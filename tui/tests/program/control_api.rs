@@ -167,7 +167,7 @@ fn records_have_their_exact_bytes_even_while_the_leader_is_down() {
     let mut builder = BatchBuilder::new(now);
     builder.append(now, Some(b"\x00\xfe"), Some(b""), &headers);
     builder.append(now, Some(b"k"), None, &[]);
-    assert!(api.produce(-1, builder.build()));
+    assert!(api.produce(1, builder.build()));
     let headers = json!([{ "key": "h", "value": "/w==" }, { "key": "h", "value": null }]);
     let expected = json!([
         { "partition": 0, "offset": 0, "timestamp": now.0, "key": "AP4=", "value": "", "headers": headers },
@@ -257,7 +257,8 @@ fn a_wait_delays_no_other_connection_and_heal_ends_a_fault() {
     api.wait("cluster is healthy");
     api.rejects(&json!({ "op": "heal", "id": pause["id"] }), "invalid-fault", "cannot be healed");
     // A test without faults may leave Kafka unused, but this test has not tested its fault.
-    assert_eq!(api.failed_checks(), ["command"]);
+    assert_eq!(api.failed_checks(), ["command", "faults"]);
+    assert_eq!(api.ok(&json!({ "op": "verdict", "fixture": true, "allow": ["idle", "unused"] }))["passed"], true);
 }
 
 #[test]

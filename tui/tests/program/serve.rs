@@ -5,7 +5,7 @@
 
 use std::io::{BufReader, Read as _, Write as _};
 use std::net::TcpStream;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use tribunal::Trace;
@@ -30,7 +30,7 @@ pub(super) struct Served {
 impl Served {
     /// Starts a cluster with a control port, and also returns that port's address.
     pub(super) fn with_control(arguments: &[&str]) -> (Self, String) {
-        let (served, control) = Self::spawn(&[arguments, &["--control", "0"]].concat());
+        let (served, control) = Self::spawn(program(["serve", "--port", "0", "--control", "0"]).args(arguments));
         (served, control.expect("it prints the address of the control port"))
     }
 
@@ -39,11 +39,11 @@ impl Served {
     }
 
     pub(super) fn start_with(arguments: &[&str]) -> Self {
-        Self::spawn(arguments).0
+        Self::spawn(program(["serve", "--port", "0"]).args(arguments)).0
     }
 
-    fn spawn(arguments: &[&str]) -> (Self, Option<String>) {
-        let mut process = Piped::start(program(["serve", "--port", "0"]).args(arguments));
+    fn spawn(command: &mut Command) -> (Self, Option<String>) {
+        let mut process = Piped::start(command);
         let mut ready = process.line();
         let control = ready.strip_prefix("control: ").map(str::to_owned);
         if control.is_some() {
@@ -271,11 +271,11 @@ fn a_version_that_is_not_served_has_an_answer_or_ends_the_connection() {
 
 #[test]
 fn what_is_not_kafka_is_closed_and_named() {
-    let mut served = Served::start();
+    let mut served = Served::spawn(program(["serve", "--port", "0"]).stderr(Stdio::piped())).0;
     let mut socket = TcpStream::connect(&served.addresses[0]).expect("the broker listens");
     socket.write_all(b"GET / HTTP/1.1\r\n\r\n").expect("the broker reads");
     assert_eq!(socket.read(&mut [0; 10]).unwrap_or(0), 0);
-    let note = served.process.line();
+    let note = next_line(&mut served.process.errors());
     assert!(note.contains("sent HTTP"), "{note}");
 
     let port = served.addresses[0].rsplit(':').next().expect("it has a port").to_owned();

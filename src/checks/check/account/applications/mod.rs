@@ -137,6 +137,10 @@ impl Applications {
         }
         match &event.fact {
             Fact::Network(fact) => self.observe_network(event, fact),
+            // The event of a Fetch request names only one partition, so the responses reveal where the others were first read.
+            Fact::Client(ClientFact::RecordsFetched { partition, from, .. }) => {
+                self.observe_fetch(event.process, *partition, *from)
+            }
             Fact::Group(fact) => self.observe_group(fact),
             Fact::Transaction(TransactionFact::TransactionChanged { id, now }) => {
                 self.transactions.insert(id.clone(), now.state);
@@ -161,14 +165,18 @@ impl Applications {
                 }
             }
             NetworkFact::MessageSent { message, .. } if message.api == ApiKey::Fetch => {
-                let client = self.clients.get(&event.process);
-                if let (Some(name), Some(partition), Some(offset)) = (client, message.partition, message.offset) {
-                    let skips_records = || readable(&self.checks, partition, Offset::ZERO..offset).next().is_some();
-                    self.reading.fetched((event.process, name), partition, skips_records);
+                if let (Some(partition), Some(offset)) = (message.partition, message.offset) {
+                    self.observe_fetch(event.process, partition, offset);
                 }
             }
             _ => {}
         }
+    }
+
+    fn observe_fetch(&mut self, client: ProcessId, partition: TopicPartition, offset: Offset) {
+        let Some(name) = self.clients.get(&client) else { return };
+        let skips_records = || readable(&self.checks, partition, Offset::ZERO..offset).next().is_some();
+        self.reading.fetched((client, name), partition, skips_records);
     }
 
     fn observe_group(&mut self, fact: &GroupFact) {
