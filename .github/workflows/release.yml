@@ -1,5 +1,5 @@
 # Publishes a release when a tag such as v0.1.0 is pushed. The tag must match the version in Cargo.toml. A release contains an archive
-# for each platform, the web page as a single file, and their checksums.
+# and the three test kits for each platform, the web page as a single file, and their checksums.
 name: release
 
 on:
@@ -45,11 +45,22 @@ jobs:
           name: site
           path: web/dist
       - run: rustup update --no-self-update stable && rustup default stable
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.11"
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: 17
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
       - run: .ci/pack --site web/dist
+      - run: kits/build target/pack
       - uses: actions/upload-artifact@v4
         with:
           name: pack-${{ matrix.os }}
-          path: target/pack/tribunal-*
+          path: target/pack/tribunal*
 
   release:
     needs: pack
@@ -62,7 +73,7 @@ jobs:
           pattern: pack-*
           path: packs
       - name: Collect the artifacts and compute their checksums
-        run: mkdir release && for file in packs/*/*; do cp "$file" release; done && cd release && sha256sum tribunal-* >SHA256SUMS
+        run: mkdir release && for file in packs/*/*; do cp "$file" release; done && cd release && sha256sum tribunal* >SHA256SUMS
       - run: gh release create "$GITHUB_REF_NAME" release/* --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes
         env:
           GH_TOKEN: ${{ github.token }}
