@@ -1,5 +1,6 @@
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import type { Socket } from "node:net";
+import { delimiter, join } from "node:path";
 
 import { messageOf, ProgramError } from "./errors.js";
 import { startTimer } from "./options.js";
@@ -7,6 +8,15 @@ import { REMEDY } from "./program.js";
 
 const STOP_TIMEOUT_MS = 5000;
 const MAX_OUTPUT_LENGTH = 16_384;
+
+/**
+ * The server omits its path from the `watch` command if it finds itself on the PATH. npm adds node_modules/.bin to the
+ * PATH only while a script runs, so the short command would not work in the user's shell.
+ */
+function environment(): NodeJS.ProcessEnv {
+  const isPermanent = (directory: string): boolean => !directory.endsWith(join("node_modules", ".bin"));
+  return { ...process.env, PATH: process.env.PATH?.split(delimiter).filter(isPermanent).join(delimiter) };
+}
 
 /** A `tribunal serve` process. The process never keeps the event loop alive, and it exits when its parent does. */
 export class Server {
@@ -31,7 +41,7 @@ export class Server {
   ) {
     try {
       // Standard input stays open because, on Windows, its end is how the server detects that this process died.
-      this.#child = spawn(program, args, { windowsHide: true });
+      this.#child = spawn(program, args, { env: environment(), windowsHide: true });
     } catch (error) {
       throw this.#cannotRun(error);
     }

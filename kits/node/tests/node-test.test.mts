@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readdirSync } from "node:fs";
+import { resolve } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
@@ -29,7 +30,7 @@ const EXPECTED: Record<string, RegExp> = {
 test("flawed tests fail for the right reasons and keep their traces", (t) => {
   const traces = temporaryDirectory(t);
   const file = fileURLToPath(new URL("flawed-project.mjs", import.meta.url));
-  const env = { TRIBUNAL_TRACE_DIR: traces, TRIBUNAL_KAFKA_SEED: "9" };
+  const env = { TRIBUNAL_TRACE_DIR: traces, TRIBUNAL_KAFKA_SEED: "9", PATH: resolve("node_modules/.bin") };
   const run = spawnSync(process.execPath, ["--test-reporter=tap", file], { env, encoding: "utf8", timeout: 120_000 });
   assert.equal(run.status, 1, run.stdout + run.stderr);
   const results = new Map<string, string>();
@@ -38,6 +39,7 @@ test("flawed tests fail for the right reasons and keep their traces", (t) => {
   }
   assert.deepEqual([...results.keys()], Object.keys(EXPECTED));
   for (const [name, pattern] of Object.entries(EXPECTED)) assert.match(results.get(name) ?? "", pattern);
+  assert.doesNotMatch(run.stdout, / tribunal watch /, "the command must work outside an npm script");
   const mentioned = new Set(run.stdout.match(/[\w-]+\.trace/g));
   assert.equal(mentioned.size, 10);
   assert.deepEqual(new Set(readdirSync(traces)), mentioned);

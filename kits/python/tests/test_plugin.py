@@ -1,5 +1,6 @@
 """Runs pytest on small projects to test the plugin."""
 
+import sys
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -83,7 +84,7 @@ def test_skipped(kafka):
     pytest.skip()
 """
 
-WATCH = "watch "
+WATCH = "/tribunal watch "
 EXPECTED_FAILURES = {
     "test_duplicates": ["more than once", WATCH],
     "test_fixture_requested_late": ["more than once", WATCH],
@@ -103,6 +104,7 @@ EXPECTED_FAILURES = {
 @pytest.fixture
 def project(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> pytest.Pytester:
     monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parent))
+    monkeypatch.setenv("PATH", str(Path(sys.executable).parent))
     return pytester
 
 

@@ -1,9 +1,11 @@
 """Starts and stops the `tribunal serve` process."""
 
 import contextlib
+import os
 import platform
 import queue
 import subprocess
+import sys
 import tempfile
 import threading
 from pathlib import Path
@@ -17,6 +19,17 @@ _MAX_LINE_BYTES = 65_536
 _MAX_LOG_BYTES = 16_384
 
 
+def _environment(program: Path) -> dict[str, str]:
+    """Hides a virtual environment from the server, so that the `watch` command contains the program's full path.
+
+    Tools such as tox and `uv run` put the environment on the PATH only while the tests run.
+    """
+    if sys.prefix == sys.base_prefix or program.parent.parent != Path(sys.prefix).resolve():
+        return dict(os.environ)
+    others = [directory for directory in os.get_exec_path() if Path(directory).resolve() != program.parent]
+    return {**os.environ, "PATH": os.pathsep.join(others)}
+
+
 class Server:
     """A running `tribunal serve` process. The constructor returns when the cluster is ready."""
 
@@ -27,7 +40,11 @@ class Server:
         try:
             # Standard input stays open because, on Windows, its end is how the server detects that this process died.
             self._process = subprocess.Popen(
-                [program, *arguments], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._stderr
+                [program, *arguments],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=self._stderr,
+                env=_environment(program),
             )
         except OSError as error:
             self._stderr.close()
