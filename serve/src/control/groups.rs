@@ -78,7 +78,7 @@ impl Groups {
         }
         match fact {
             GroupFact::GroupDeleted { .. } | GroupFact::GroupStateChanged { state: GroupState::Dead, .. } => {
-                drop(self.0.remove(id))
+                self.0.remove(id);
             }
             GroupFact::CommitRefused { .. } | GroupFact::MemberFenced { .. } => {}
             _ => self.0.entry(id.clone()).or_default().observe(fact),
@@ -138,7 +138,7 @@ impl ClusterControl {
     /// Returns an error if the group does not exist.
     pub fn group(&self, live: &Live, id: &str) -> Result<GroupDescription, ControlError> {
         let (groups, seen) = (self.monitor.groups.borrow(), self.seen().borrow());
-        let group = groups.0.get(&id.to_owned()).ok_or_else(|| {
+        let group = groups.0.get(&GroupId::new(id.to_owned())).ok_or_else(|| {
             ControlErrorKind::UnknownGroup.error(format!("there is no consumer group `{id}`{}", suggestion(id, &self.groups())))
         })?;
         let (applications, topic) = (&seen.applications, |it: &TopicPartition| live.names().topic(it.topic).into_owned());

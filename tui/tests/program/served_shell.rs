@@ -1,5 +1,7 @@
 //! Tests shell commands whose results depend on the broker IDs or the wall clock of a served cluster.
 
+#![allow(clippy::indexing_slicing, reason = "a test may panic")]
+
 use tribunal::Trace;
 use tribunal::ids::{BrokerId, ProcessId};
 use tribunal_wire::messages::create_topics::{

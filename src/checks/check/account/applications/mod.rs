@@ -139,7 +139,7 @@ impl Applications {
             Fact::Network(fact) => self.observe_network(event, fact),
             // The event of a Fetch request names only one partition, so the responses reveal where the others were first read.
             Fact::Client(ClientFact::RecordsFetched { partition, from, .. }) => {
-                self.observe_fetch(event.process, *partition, *from)
+                self.observe_fetch(event.process, *partition, *from);
             }
             Fact::Group(fact) => self.observe_group(fact),
             Fact::Transaction(TransactionFact::TransactionChanged { id, now }) => {
