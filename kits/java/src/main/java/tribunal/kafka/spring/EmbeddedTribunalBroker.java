@@ -87,6 +87,11 @@ public final class EmbeddedTribunalBroker implements EmbeddedKafkaBroker {
         return this;
     }
 
+    /** Sets one broker property, like the method of {@code EmbeddedKafkaKraftBroker}. */
+    public EmbeddedTribunalBroker brokerProperty(String key, Object value) {
+        return brokerProperties(Map.of(key, value.toString()));
+    }
+
     @Override
     public EmbeddedTribunalBroker brokerListProperty(String name) {
         addressProperty = name;

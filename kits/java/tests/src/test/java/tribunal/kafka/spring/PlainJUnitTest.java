@@ -108,7 +108,7 @@ class PlainJUnitTest {
             port = free.getLocalPort();
         }
         EmbeddedKafkaBroker broker = new EmbeddedTribunalBroker(1, 1)
-                .brokerProperties(Map.of("listeners", "PLAINTEXT://localhost:" + port, "port", "" + port));
+                .brokerProperty("listeners", "PLAINTEXT://localhost:" + port).brokerProperty("port", port);
         broker.afterPropertiesSet();
         try {
             assertThat(broker.getBrokersAsString()).isEqualTo("127.0.0.1:" + port);
