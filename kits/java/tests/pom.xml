@@ -62,6 +62,7 @@
       <version>${spring-kafka.version}</version>
       <exclusions>
         <exclusion><groupId>${excluded.group}</groupId><artifactId>*</artifactId></exclusion>
+        <exclusion><groupId>org.apache.zookeeper</groupId><artifactId>*</artifactId></exclusion>
       </exclusions>
     </dependency>
   </dependencies>
