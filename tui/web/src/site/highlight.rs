@@ -78,11 +78,18 @@ fn syntax(label: &str) -> Option<Syntax> {
             "boolean break catch class continue else false final finally for if import int long new null private public return \
             static this throw throws true try var void while",
         ),
+        "js" => new(
+            Family::Program,
+            SLASHES,
+            &[("`", "`", true), DOUBLE, SINGLE],
+            "async await break catch class const continue else export false finally for from function if import let new null of \
+            return throw true try while",
+        ),
         "python" => new(
             Family::Program,
             HASH,
             &[TRIPLE, DOUBLE, SINGLE],
-            "False None True and as break class continue def elif else except finally for from if import in is lambda not or pass \
+            "False None True and as assert async await break class continue def elif else except finally for from if import in is lambda not or pass \
             raise return try while with",
         ),
         "sql" => new(

@@ -92,8 +92,8 @@ mod tests {
     fn every_page_is_listed_once_and_only_the_groups_of_the_current_page_are_open() {
         for (current, open) in [
             ("06-lost-ack", ["Course"].as_slice()),
-            ("serve", &["Test your application", "1 subpage"]),
-            ("suites", &["Test your application", "1 subpage"]),
+            ("serve", &["Test your application", "2 subpages"]),
+            ("suites", &["Test your application", "2 subpages"]),
             ("14-lag", &["Operate Kafka"]),
         ] {
             let html = Sidebar { current, root: "", headings: &[] }.html();
