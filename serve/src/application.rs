@@ -8,7 +8,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 pub use tribunal::check::account::applications::{Applications, Compared, Contents, Findings, TopicRecords};
-use tribunal::event::{Event, Fact, NetworkFact, RunFacts};
+use tribunal::event::{Event, Fact, NetworkFact, RunFacts, TransactionFact, TransactionState, TransactionalId};
 use tribunal::ids::ProcessId;
 use tribunal::live::Live;
 use tribunal::live::outside::{Gate, Pace};
@@ -81,6 +81,7 @@ pub struct Watched {
     host: Host,
     seen: Rc<RefCell<Seen>>,
     groups: Rc<RefCell<Groups>>,
+    completing: Rc<RefCell<BTreeSet<TransactionalId>>>,
     /// The applications that have a simulated process but have not connected yet. An application that is declared in the scenario
     /// might never connect.
     expected: BTreeMap<ProcessId, String>,
@@ -91,14 +92,20 @@ impl Watched {
     #[must_use]
     pub fn new(host: Host) -> (Self, Rc<RefCell<Seen>>) {
         let seen = Rc::<RefCell<Seen>>::default();
-        (Self { host, seen: Rc::clone(&seen), groups: Rc::default(), expected: BTreeMap::new() }, seen)
+        (Self { host, seen: Rc::clone(&seen), groups: Rc::default(), completing: Rc::default(), expected: BTreeMap::new() }, seen)
     }
 
     /// Returns the handles that a [`ClusterControl`](crate::control::ClusterControl) needs.
     #[must_use]
     pub fn monitor(&self) -> ClusterMonitor {
         let (seen, groups) = (Rc::clone(&self.seen), Rc::clone(&self.groups));
-        ClusterMonitor { seen, groups, holds: self.host.holds(), endpoints: self.host.endpoints().clone() }
+        ClusterMonitor {
+            seen,
+            groups,
+            completing: Rc::clone(&self.completing),
+            holds: self.host.holds(),
+            endpoints: self.host.endpoints().clone(),
+        }
     }
 }
 
@@ -126,8 +133,16 @@ impl Gate for Watched {
         }
         seen.applications.observe(event, self.host.last_sender());
         seen.refusals.observe(event);
-        if let Fact::Group(fact) = &event.fact {
-            self.groups.borrow_mut().observe(event.process, fact, &seen.applications);
+        match &event.fact {
+            Fact::Group(fact) => self.groups.borrow_mut().observe(event.process, fact, &seen.applications),
+            Fact::Transaction(TransactionFact::TransactionChanged { id, now }) => {
+                let mut completing = self.completing.borrow_mut();
+                completing.remove(id);
+                completing.extend(
+                    matches!(now.state, TransactionState::PrepareCommit | TransactionState::PrepareAbort).then(|| id.clone()),
+                );
+            }
+            _ => {}
         }
         if matches!(event.fact, Fact::Network(NetworkFact::ClientAuthenticated { .. } | NetworkFact::TokenRefused { .. })) {
             seen.refusals.token_file_users.clone_from(&self.host.token_file_users());

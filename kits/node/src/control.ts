@@ -46,7 +46,7 @@ export class Control {
     socket.destroy();
     const { error = "rejected", text = "" } = response;
     if (error !== "timeout") throw new RequestError(text, error);
-    throw new WaitTimeoutError(`${text}\nCheck that the application is running, or pass a longer timeout.`, error);
+    throw new WaitTimeoutError(text, error);
   }
 
   /** Closes all connections. Requests that are in progress throw `ClusterStoppedError`. */

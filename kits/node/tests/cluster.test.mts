@@ -112,7 +112,7 @@ kafkaTest(
 kafkaTest("errors name the problem", { topics: ["orders"] }, async (kafka) => {
   await assert.rejects(kafka.crash("leeder(orders-0)"), { code: "invalid-fault", message: /leader\(/ });
   await assert.rejects(kafka.records("order"), { code: "unknown-topic", message: /did you mean `orders`/ });
-  await assert.rejects(kafka.wait("5 records in orders", 20), { name: "WaitTimeoutError", message: /longer timeout/ });
+  await assert.rejects(kafka.wait("5 records in orders", 20), { name: "WaitTimeoutError", message: /increase the timeout/ });
   await assert.rejects(kafka.wait("5 records in orders", "soon"), /invalid duration "soon"/);
   // @ts-expect-error Plain JavaScript can misspell an option.
   await assert.rejects(kafka.crash("b1", { restartAftr: "1s" }), /restart-aftr/);

@@ -128,7 +128,7 @@ def test_errors_name_the_problem(kafka: Cluster) -> None:
     with pytest.raises(RequestError, match="did you mean `orders`") as topic:
         kafka.records("order")
     assert (role.value.code, topic.value.code) == ("invalid-fault", "unknown-topic")
-    with pytest.raises(WaitTimeoutError, match=r"(?s)orders has (0|no) records.*longer `timeout`"):
+    with pytest.raises(WaitTimeoutError, match=r"(?s)orders has (0|no) records.*increase the timeout"):
         kafka.wait("5 records in orders", timeout="20ms")
     with pytest.raises(ValueError, match="invalid duration 'soon'"):
         kafka.wait("5 records in orders", timeout="soon")

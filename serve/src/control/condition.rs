@@ -146,7 +146,7 @@ impl ClusterControl {
                 let holds = match *condition {
                     GroupCondition::Is(wanted) => state == wanted.text(),
                     GroupCondition::Members(count) => members.len() == count && (count == 0 || state == GroupState::Stable.text()),
-                    GroupCondition::NoLag => lag == 0 && !offsets.is_empty(),
+                    GroupCondition::NoLag => lag == 0 && !offsets.is_empty() && !self.has_pending_markers(),
                 };
                 let (members, partitions) = (counted(members.len(), "member"), counted(offsets.len(), "partition"));
                 (holds, format!("group {id} is {state} with {members}, and has a lag of {lag} in {partitions}"))

@@ -46,17 +46,33 @@ impl ClusterControl {
         self.open_faults.extend(ends_by.map(|_| struck.number));
         let hit = struck.matched.concat();
         let is_back = |live: &Live| hit.iter().all(|it| !matches!(it, ProcessId::Broker(broker) if !is_in_service(live, broker.0)));
-        let is_complete = match spec.filter(|spec| matches!(spec.when, When::At(_))).map(|spec| spec.action) {
+        let action = spec.filter(|spec| matches!(spec.when, When::At(_))).map(|spec| spec.action);
+        let is_complete = match action {
             Some(FaultAction::ShutDown { .. }) => live.wait_for_end(&hit, SERVER_TIME_MAX),
             Some(FaultAction::Restart { .. }) => live.wait_until(SERVER_TIME_MAX, is_back),
             _ => true,
         };
+        match action {
+            Some(FaultAction::Crash { .. } | FaultAction::ShutDown { .. }) => drop(self.stopped.insert(struck.number, hit.clone())),
+            Some(FaultAction::Restart { .. }) => self.note_restart(live, &hit),
+            _ => {}
+        }
         if !is_complete {
             let why =
                 format!("the fault `{text}` fired but did not complete within {SERVER_TIME_MAX}; is the controller reachable?");
             return Err(ControlErrorKind::Timeout.error(why));
         }
         Ok(InjectedFault { id: struck.number, targets: hit.into_iter().map(|process| live.name_of(process)).collect() })
+    }
+
+    /// Notes the faults that a restart has ended. The events do not connect a separate `restart` with the crash before it.
+    fn note_restart(&mut self, live: &Live, restarted: &[ProcessId]) {
+        let has_clients = self.seen().borrow().applications.findings(live.names()).clients > 0;
+        let ended = self.stopped.extract_if(.., |_, stopped| {
+            stopped.retain(|process| !restarted.contains(process));
+            stopped.is_empty()
+        });
+        self.undone.extend(ended.map(|(number, _)| number).filter(|_| !has_clients));
     }
 
     /// Sets the description under which the verdict mentions a fault.

@@ -22,6 +22,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use tribunal::config::{BrokerConfig, nearest};
+use tribunal::event::TransactionalId;
+use tribunal::ids::ProcessId;
 use tribunal::live::Live;
 use tribunal::scenario::Scenario;
 
@@ -43,6 +45,8 @@ pub use topics::{TopicOptions, create_topic};
 pub struct ClusterMonitor {
     pub(crate) seen: Rc<RefCell<Seen>>,
     pub(crate) groups: Rc<RefCell<Groups>>,
+    /// The transactions that have ended but whose markers are still being written.
+    pub(crate) completing: Rc<RefCell<BTreeSet<TransactionalId>>>,
     pub(crate) holds: Holds,
     pub(crate) endpoints: Endpoints,
 }
@@ -59,6 +63,10 @@ pub struct ClusterControl {
     fault_texts: BTreeMap<usize, String>,
     /// The numbers of the faults that last until they are healed.
     open_faults: BTreeSet<usize>,
+    /// The processes that each crash or shutdown has stopped and that no `restart` has started since, by fault number.
+    stopped: BTreeMap<usize, Vec<ProcessId>>,
+    /// The numbers of the crashes and shutdowns that a `restart` undid before any client connected.
+    undone: Vec<usize>,
     /// The outages whose fault the session rejected, each with a clause that gives the reason.
     failed_outages: Vec<(Outage, String)>,
 }
@@ -74,6 +82,8 @@ impl ClusterControl {
             address_name: address_name.to_owned(),
             fault_texts: BTreeMap::new(),
             open_faults: BTreeSet::new(),
+            stopped: BTreeMap::new(),
+            undone: Vec::new(),
             failed_outages: Vec::new(),
         }
     }
@@ -82,6 +92,12 @@ impl ClusterControl {
     #[must_use]
     pub fn seen(&self) -> &RefCell<Seen> {
         &self.monitor.seen
+    }
+
+    /// Returns whether a transaction's markers are still being written. The coordinator responds to a commit before it writes them,
+    /// so the producer's `commitTransaction` can return before the records are readable.
+    fn has_pending_markers(&self) -> bool {
+        !self.monitor.completing.borrow().is_empty()
     }
 }
 

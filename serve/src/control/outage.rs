@@ -48,9 +48,14 @@ impl Outage {
         }
     }
 
-    /// Returns the type of request that starts the outage.
-    pub(crate) fn api(self) -> ApiKey {
+    /// Returns the type of request that the outage is meant for.
+    fn api(self) -> ApiKey {
         if Self::STANDARD.contains(&self) { ApiKey::Produce } else { ApiKey::OffsetCommit }
+    }
+
+    /// Returns whether a request of this type starts the outage.
+    pub(crate) fn starts_at(self, api: ApiKey) -> bool {
+        api == self.api() || (self == Self::CoordinatorCrash && api == ApiKey::TxnOffsetCommit)
     }
 
     /// Returns the fault for a request that `broker` has received.
@@ -116,7 +121,7 @@ impl ClusterControl {
         let why = |Hold { outage, topic, .. }: &Hold| {
             let topic = topic.as_ref().map(|topic| format!(" for the topic `{topic}`")).unwrap_or_default();
             let replicated = if *outage == Outage::IsolatedLeader { " to a partition with several replicas" } else { "" };
-            (*outage, format!("never fired, because no {} request{topic} was sent{replicated}", outage.api().text()))
+            (*outage, format!("never fired, because no {:?} request{topic} was sent{replicated}", outage.api()))
         };
         self.monitor.holds.list().iter().map(why).chain(self.failed_outages.iter().cloned()).collect()
     }

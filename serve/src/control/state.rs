@@ -117,7 +117,7 @@ impl ClusterControl {
     }
 
     /// Returns the records below the high watermark of one partition or of all partitions, ordered by partition and offset. If a
-    /// leader has records that are not replicated yet, the method first waits up to half a second for them.
+    /// leader has records that are not replicated yet or a transaction is completing, the method first waits up to half a second.
     ///
     /// Returns an error if the partition does not exist, none of its in-sync replicas is running, or its log is damaged.
     pub fn records(
@@ -132,7 +132,8 @@ impl ClusterControl {
         let deadline = live.now().plus(REPLICATION_MAX);
         let is_behind =
             |live: &Live, partition| self.committed_log(live, partition).is_some_and(|it| it.high_watermark < it.log.end_offset());
-        while partitions.iter().any(|partition| is_behind(live, *partition)) && live.now() < deadline && !live.is_over() {
+        let is_pending = |live: &Live| self.has_pending_markers() || partitions.iter().any(|partition| is_behind(live, *partition));
+        while is_pending(live) && live.now() < deadline && !live.is_over() {
             live.wait(Duration::ZERO);
         }
         let mut records = Vec::new();

@@ -12,15 +12,17 @@ use super::{ClusterControl, session_timeout};
 const ELECTION_MAX: Duration = Duration::from_secs(2);
 
 impl ClusterControl {
-    /// Runs the cluster until no leader has records that its followers lack, or until a failover would have completed.
+    /// Runs the cluster until no leader has records that its followers lack and no transaction is completing, or until a failover
+    /// would have completed.
     ///
     /// A record that was acknowledged with `acks=1` is lost only when another replica becomes the leader. A verdict before that
     /// election would report that nothing was lost.
     pub fn settle(&self, live: &mut Live) {
         // Requests that have already been sent are handled first.
         live.wait(Duration::from_millis(1));
-        if self.unreplicated().is_some() {
-            live.wait_until(session_timeout(live).plus(ELECTION_MAX), |_| self.unreplicated().is_none());
+        let is_settled = |_: &Live| self.unreplicated().is_none() && !self.has_pending_markers();
+        if !is_settled(live) {
+            live.wait_until(session_timeout(live).plus(ELECTION_MAX), is_settled);
             // The new leader learns of its election.
             live.wait(Duration::from_millis(5));
         }
@@ -54,6 +56,9 @@ impl ClusterControl {
             let restart = text(number, &spec.text);
             verdict.failures.retain(|failure| failure.kind != FailureKind::FaultNotFired || failure.subject != restart);
         }
+        for fault in self.undone.iter().filter_map(|number| self.fault_texts.get(number)) {
+            verdict.add_unfired_fault(fault, "ended before the application connected", requirements);
+        }
         for (outage, why) in self.unfired_outages() {
             verdict.add_unfired_fault(&format!("outage {outage}"), &why, requirements);
         }
@@ -71,7 +76,9 @@ impl ClusterControl {
         let may_be_idle = live.fault_specs().is_empty() || requirements.allows(Allowance::Idle);
         let mut verdict = self.verdict(live, &requirements.allow(Allowance::Unread).allow(Allowance::Scattered));
         if may_be_idle {
-            let idle = verdict.failures.extract_if(.., |failure| failure.kind == FailureKind::NothingTested);
+            // A requirement that had no records to compare is still a failure.
+            let required: Vec<_> = verdict.requirements.iter().filter_map(|requirement| requirement.failure.as_ref()).collect();
+            let idle = verdict.failures.extract_if(.., |it| it.kind == FailureKind::NothingTested && !required.contains(&&*it));
             verdict.allowed.extend(idle);
         }
         verdict

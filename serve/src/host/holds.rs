@@ -4,9 +4,12 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use bytes::Bytes;
 use tribunal::ids::{BrokerId, TopicPartition};
 use tribunal::protocol::{NamedPartition, Request};
+use tribunal::sim::world::World;
 
+use super::Host;
 use crate::call::{CallPlan, ClientCall};
 use crate::control::Outage;
 
@@ -29,14 +32,30 @@ impl Holds {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns whether a request must wait for an outage.
-    pub fn catch(&self, call: &ClientCall<'_>, plan: &CallPlan) -> bool {
+    /// Returns `None` unless a request must wait for an outage. Otherwise, returns whether the request has just triggered a crash of
+    /// its broker, which will never read it.
+    pub fn catch(&self, call: &ClientCall<'_>, plan: &CallPlan) -> Option<bool> {
         let mut holds = self.list();
-        let Some(hold) = holds.iter_mut().find(|hold| plan.requests().iter().any(|request| hold.matches(request, call))) else {
-            return false;
-        };
+        let hold = holds.iter_mut().find(|hold| plan.requests().iter().any(|request| hold.matches(request, call)))?;
+        let is_first = hold.caught_by.is_none();
         hold.caught_by.get_or_insert(call.cluster.me);
-        true
+        Some(is_first && hold.outage == Outage::LeaderCrash)
+    }
+}
+
+impl Host {
+    /// Parks a request until its outage has begun.
+    pub(super) fn hold(&mut self, token: usize, frame: Bytes, (plan, is_doomed): (&CallPlan, bool), world: &mut World) {
+        let Some(connection) = self.connections.get_mut(&token) else { return };
+        connection.parked = Some(frame);
+        // The verdict must know about these records, so that it notices if the application never resends them.
+        if let (true, [Request::Produce(produce)], Some(number)) = (is_doomed, plan.requests(), connection.number)
+            && let Some(sends) = self.recording.sent(produce, number, connection.client, connection.broker, world)
+        {
+            sends.lost(connection.client, world);
+        }
+        self.parked.push(token);
+        self.caller.call();
     }
 }
 
@@ -51,6 +70,6 @@ impl Hold {
         let by_id = |partition: TopicPartition| {
             is_wanted(&call.cluster.name(partition.topic)) && (!matches!(request, Request::Produce(_)) || is_writable(partition))
         };
-        request.api() == self.outage.api() && request.names_partition(by_id, |named: &NamedPartition| is_wanted(&named.topic))
+        self.outage.starts_at(request.api()) && request.names_partition(by_id, |named: &NamedPartition| is_wanted(&named.topic))
     }
 }

@@ -380,10 +380,8 @@ impl Host {
         }
         let call = ClientCall { at, client: &client, cluster, fetch_max, vault: &self.security.vault, sessions: &port.sessions };
         let plan = apis::begin(key, &mut input, &call).map_err(|_| End::Refused)?;
-        if self.holds.catch(&call, &plan) {
-            self.connections.entry(token).and_modify(|connection| connection.parked = Some(frame));
-            self.parked.push(token);
-            self.caller.call();
+        if let Some(is_doomed) = self.holds.catch(&call, &plan) {
+            self.hold(token, frame, (&plan, is_doomed), world);
             return Ok(());
         }
         self.harms.decide(token, key, &call, &plan);

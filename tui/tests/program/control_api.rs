@@ -288,6 +288,31 @@ fn each_standard_outage_exposes_its_bug_with_a_single_record() {
 }
 
 #[test]
+fn a_test_that_tests_less_than_it_claims_does_not_pass() {
+    let (_process, mut api) = fixture(&["--topic", "parcels"]);
+    let nothing = api.ok(&json!({ "op": "verdict", "fixture": true, "each": [{ "from": "orders", "to": "parcels" }] }));
+    assert_eq!(nothing["verdict"]["failures"][0]["check"], "each", "{nothing}");
+    api.fault(&json!({ "crash": "b2" }));
+    api.fault(&json!({ "restart": "b2" }));
+    api.wait("cluster is healthy");
+    api.deliver(-1, "first");
+    assert_eq!(api.failed_checks(), ["faults"], "the crash was over before the first client connected");
+    api.ok(&json!({ "op": "outage", "name": "leader-crash" }));
+    assert!(!api.produce(-1, batch(b"never resent")));
+    let dropped = api.ok(&json!({ "op": "verdict", "fixture": true, "allow": ["unused"] }));
+    assert_eq!(dropped["verdict"]["doubts"], json!(["the application sent 1 record that no broker stored"]), "{dropped}");
+}
+
+#[test]
+fn records_include_a_transaction_whose_markers_are_delayed() {
+    let (_process, mut api) = fixture(&[]);
+    api.command("produce orders --transactional-id tx1 A");
+    api.fault(&json!({ "delay": { "from": ["b2", "b3"], "to": "b1", "by": "20ms" } }));
+    api.command("transactions commit tx1");
+    assert_eq!(api.values("read_committed"), ["QQ=="]);
+}
+
+#[test]
 fn a_failed_verdict_keeps_the_trace_and_its_command_opens_it() {
     let (directory, (_process, mut api)) = (Directory::empty(), fixture(&[]));
     let file = directory.path("new directory/it's.trace");
@@ -301,9 +326,10 @@ fn a_failed_verdict_keeps_the_trace_and_its_command_opens_it() {
     let failed = api.ok(&json!({ "op": "verdict", "trace": file }));
     let (report, watch) = (failed["report"].as_str().expect("a report"), failed["watch"].as_str().expect("a command"));
     assert!(report.starts_with("FAILED: records were stored more than once") && report.ends_with(watch), "{report}");
-    assert!(watch.ends_with(&format!("--at {}", failed["verdict"]["failures"][0]["step"])), "{watch}");
+    let step = watch.rsplit_once(" --at ").and_then(|(_, step)| step.parse::<u64>().ok());
+    assert!(step > failed["verdict"]["failures"][0]["step"].as_u64(), "the command opens after the duplicate was sent: {watch}");
     let (status, frame) = finish(Command::new("sh").args(["-c", &format!("{watch} --snapshot 120x40")]));
-    assert!(status == Some(0) && frame.contains("second"), "{frame}");
+    assert!(status == Some(0) && frame.matches("second").count() >= 2 && !frame.contains(" ahea"), "{frame}");
     directory.write("notes.txt", "mine");
     let unsaved = api.ok(&json!({ "op": "verdict", "trace": directory.path("notes.txt") }));
     assert!(unsaved["passed"] == false && unsaved["trace"].is_null() && directory.read("notes.txt") == "mine", "{unsaved}");

@@ -45,7 +45,7 @@ class Control:
             return response
         code, text = response.get("error", "rejected"), response.get("text", "")
         if code == "timeout":
-            raise WaitTimeoutError(f"{text}\nCheck that the application is running, or pass a longer `timeout`.", code)
+            raise WaitTimeoutError(text, code)
         raise RequestError(text, code)
 
     def close(self) -> None:

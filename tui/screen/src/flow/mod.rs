@@ -84,7 +84,7 @@ impl Flow {
     pub fn new(input: FlowInput<'_>) -> Self {
         let FlowInput { events, names, scenario, is_as_written, .. } = input;
         let cast = Cast::of(events, names);
-        let history = History::of(events, &cast);
+        let history = History::of(events, &cast, names);
         let script = scenario.map(|scenario| LessonScript::of(scenario, events, is_as_written)).unwrap_or_default();
         let is_lesson = !script.texts.is_empty() || !script.lesson.title.is_empty();
         let violations: Vec<Step> = input.violations.iter().map(|(step, _)| *step).collect();

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tribunal::event::{ClientFact, DiskFault, Event, Fact, FaultIndex, SentRecord};
+use tribunal::event::{ClientFact, DiskFault, Event, Fact, FaultIndex, Names, SentRecord, WorldFact};
 use tribunal::ids::{BrokerSet, Digest, Offset, ProcessId, Step, TopicPartition};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::View;
@@ -216,7 +216,7 @@ impl History {
         super::words::clock_offset(view, process).saturating_sub(self.correct_clock_offset)
     }
 
-    pub fn of(events: &[Event], cast: &Cast) -> Self {
+    pub fn of(events: &[Event], cast: &Cast, names: &Names) -> Self {
         let is_send = |event: &&Event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }));
         let is_traffic = |event: &&Event| match &event.fact {
             Fact::Client(ClientFact::PollReturned { poll }) => !poll.records.is_empty(),
@@ -229,7 +229,15 @@ impl History {
             _ => false,
         };
         let traffic = events.iter().find(is_send).zip(events.iter().rfind(is_traffic)).map(|(first, last)| (first.at, last.at));
-        let mut history = Self { traffic, consumption: vec![Consumption::default(); cast.readers.len()], ..Self::default() };
+        // A served cluster shifts every clock to the real time. No fault moves the clock of its admin client.
+        let of_admin = events.iter().take_while(|event| event.at == Instant::ZERO).find_map(|event| match event.fact {
+            Fact::World(WorldFact::ClockSet { offset_us, .. }) if names.process(event.process) == "admin" => {
+                Some(offset_us / 1_000)
+            }
+            _ => None,
+        });
+        let (consumption, correct_clock_offset) = (vec![Consumption::default(); cast.readers.len()], of_admin.unwrap_or(0));
+        let mut history = Self { traffic, consumption, correct_clock_offset, ..Self::default() };
         let mut builder = HistoryBuilder { history: &mut history, state: &mut BuilderState::default(), events, cast };
         let samples =
             traffic.into_iter().flat_map(|(from, to)| (0..SAMPLES).map(move |nth| from.0 + to.since(from).0 / SAMPLES * nth));

@@ -5,6 +5,9 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use serde_json::json;
+use tribunal::Trace;
+use tribunal::event::{ClientFact, Fact};
+use tribunal::ids::Step;
 use tribunal::live::Live;
 use tribunal::time::Duration;
 use tribunal::trial::verdict::{Allowance, Requirements, Verdict, VerdictStatus};
@@ -86,15 +89,21 @@ fn save_trace(live: &mut Live, file: &Path) -> Result<String, String> {
     Ok(file.to_string_lossy().into_owned())
 }
 
-/// Returns the command that opens a trace at the first failure that has a step.
+/// Returns the command that opens a trace at the first failure.
 fn watch_command(trace: &str, verdict: &Verdict) -> String {
-    let step = verdict.failures.iter().find_map(|failure| failure.step);
-    format!(
-        "{} watch {}{}",
-        quoted(&program_name()),
-        quoted(trace),
-        step.map(|step| format!(" --at {}", step.0)).unwrap_or_default()
-    )
+    // Without `--at`, the viewer opens at the election that lost a record, which shows more than the step that sent the record.
+    let sent = verdict.failures.iter().find_map(|failure| failure.step).filter(|_| verdict.lost_records == 0);
+    let at = sent.map(|sent| format!(" --at {}", acknowledgment_after(trace, sent).unwrap_or(sent).0));
+    format!("{} watch {}{}", quoted(&program_name()), quoted(trace), at.unwrap_or_default())
+}
+
+/// Returns the step at which the record that was sent at `sent` was acknowledged. At that step, the record is in the logs.
+fn acknowledgment_after(trace: &str, sent: Step) -> Option<Step> {
+    let trace = Trace::read(Path::new(trace)).ok()?;
+    let mut events = trace.events.iter().skip_while(|event| event.step < sent);
+    let Fact::Client(ClientFact::SendInvoked { send: wanted, .. }) = &events.next()?.fact else { return None };
+    let is_acknowledgment = |fact: &Fact| matches!(fact, Fact::Client(ClientFact::SendAcknowledged { send, .. }) if send == wanted);
+    events.find(|event| is_acknowledgment(&event.fact)).map(|event| event.step)
 }
 
 /// Returns `tribunal` if that command starts this program, and otherwise the program's path. A test kit contains its own copy.
