@@ -19,11 +19,18 @@ use tribunal_model::event::{ConnectionNumber, Event, Fact, NetworkFact};
 use tribunal_model::time::Duration;
 
 /// All checks of a run, together with their shared state.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Checks {
     pub(super) state: SharedState,
     checks: CheckList,
     account: Option<Box<AccountFold>>,
+}
+
+impl Default for Checks {
+    /// Creates the checks for the default guarantees. A derived implementation would give the periodic checks an interval of zero.
+    fn default() -> Self {
+        Self::new(Promises::default())
+    }
 }
 
 impl Checks {

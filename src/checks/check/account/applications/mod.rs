@@ -237,3 +237,14 @@ fn visible(checks: &Checks, partition: TopicPartition, offsets: std::ops::Range<
     };
     (offsets.start.0..offsets.end.0).map(Offset).filter(is_visible)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// With an interval of zero, the retention check scanned every log at every event and stalled a busy served cluster.
+    #[test]
+    fn the_default_tracker_configures_its_checks_from_the_default_guarantees() {
+        assert_eq!(format!("{:?}", Applications::default()), format!("{:?}", Applications::judged_by(Promises::default())));
+    }
+}
