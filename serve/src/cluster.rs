@@ -35,6 +35,8 @@ pub(crate) struct BrokerCluster<'w> {
     local: IpAddr,
     /// The client's identity, or `None` if the cluster has no security.
     pub client: Option<&'w Identity>,
+    /// The throttle time for the response, in milliseconds.
+    pub throttle_ms: i32,
     world: &'w World,
 }
 
@@ -76,7 +78,21 @@ impl<'w> BrokerCluster<'w> {
         let setup = node.setup();
         let (variants, file) = (&setup.variants, (&setup.config, &setup.topic_defaults));
         let (image, config, replicas) = (machine.image(), machine.config(), machine.partitions());
-        Some(Self { me: broker, image, config, setup, variants, file, replicas, host, endpoints, local, client, world })
+        Some(Self {
+            me: broker,
+            image,
+            config,
+            setup,
+            variants,
+            file,
+            replicas,
+            host,
+            endpoints,
+            local,
+            client,
+            throttle_ms: 0,
+            world,
+        })
     }
 
     /// Returns the time against which the broker checks tokens, which is the real time plus the broker's clock skew. The simulated

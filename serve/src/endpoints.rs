@@ -51,7 +51,8 @@ pub struct Endpoints {
     /// The host name as the user specified it, which is advertised to clients.
     host: String,
     ip: IpAddr,
-    first_broker: BrokerId,
+    /// The broker IDs in ascending order.
+    brokers: Vec<BrokerId>,
     /// The ports in broker ID order. A value of 0 selects any free port and is replaced by the actual port once the broker is
     /// listening.
     ports: Vec<u16>,
@@ -71,18 +72,24 @@ impl Endpoints {
         let mut found = (host, first_port).to_socket_addrs().map_err(|why| unresolved(why.to_string()))?;
         let ip = found.next().ok_or_else(|| unresolved("the name does not resolve to any address".to_owned()))?.ip();
         let ports = (0..brokers).map(|index| if first_port == 0 { 0 } else { first_port + index }).collect();
-        Ok(Self { host: host.to_owned(), ip, first_broker: BrokerId(1), ports, told: Vec::new() })
+        Ok(Self { host: host.to_owned(), ip, brokers: (1..=brokers).map(BrokerId).collect(), ports, told: Vec::new() })
     }
 
     /// Sets the ID of the broker that gets the first port and the first advertised address. The default is 1.
     #[must_use]
     pub fn starting_at(self, first_broker: BrokerId) -> Self {
-        Self { first_broker, ..self }
+        let brokers = (first_broker.0..=u16::MAX).take(self.ports.len()).map(BrokerId).collect();
+        self.for_brokers(brokers)
+    }
+
+    /// Sets the IDs of the brokers that get the ports and the advertised addresses, in that order.
+    pub(crate) fn for_brokers(self, brokers: Vec<BrokerId>) -> Self {
+        Self { brokers, ..self }
     }
 
     /// Returns the address that the first broker listens on.
     pub(crate) fn first_listener(&self) -> SocketAddr {
-        self.listener(self.first_broker)
+        self.listener(self.brokers.first().copied().unwrap_or_default())
     }
 
     /// Sets the advertised addresses.
@@ -152,7 +159,7 @@ impl Endpoints {
     }
 
     fn index_of(&self, broker: BrokerId) -> Option<usize> {
-        broker.0.checked_sub(self.first_broker.0).map(usize::from)
+        self.brokers.binary_search(&broker).ok()
     }
 
     fn told_of(&self, broker: BrokerId) -> Option<&(String, u16)> {

@@ -80,9 +80,7 @@ pub fn open_protected(
 fn bind(live: &Live, Listen { host, port, advertised }: Listen<'_>) -> Result<(Host, Opened), AddressError> {
     let brokers = live.servers().filter_map(|(server, _)| if let ProcessId::Broker(id) = server { Some(id) } else { None });
     let brokers: Vec<BrokerId> = brokers.collect();
-    let first = brokers.iter().copied().min().unwrap_or(BrokerId(1));
-    let count = brokers.iter().map(|broker| broker.0 - first.0 + 1).max().unwrap_or(0);
-    let own = Endpoints::new(host, port, count)?.starting_at(first);
+    let own = Endpoints::new(host, port, u16::try_from(brokers.len()).unwrap_or(u16::MAX))?.for_brokers(brokers.clone());
     let endpoints = if let Some(told) = advertised { own.advertise(told)? } else { own };
     let mut host = Host::open(endpoints, brokers.iter().copied(), live.now())?;
     host.set_up(HostSettings::new(|key| live.cluster_setting(key)));

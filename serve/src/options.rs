@@ -29,7 +29,7 @@ const FAST_START: [(&str, i64); 3] = [
 #[non_exhaustive]
 pub struct ClusterOptions {
     pub brokers: Option<u16>,
-    /// The ID of the first broker, either 0 or 1.
+    /// The ID of the first broker, such as 0 or 1001.
     pub first_broker_id: Option<u16>,
     /// Broker configuration keys, which override those of a scenario.
     pub config: Vec<(String, String)>,

@@ -212,6 +212,7 @@ impl Replayed {
             WorldInput::Send { connection, correlation, request } => self.world.send_on(connection, correlation, request),
             WorldInput::Tell { client, fact: Fact::Client(fact) } => self.world.tell(client, fact),
             WorldInput::LogIn { connection, identity, login } => self.world.log_in(connection, identity, login),
+            WorldInput::ClientId { connection, id } => self.world.set_client_id(connection, &id),
             WorldInput::HangUp { connection } => self.world.hang_up(connection),
             WorldInput::Call { connection, api: Some(api) } => self.world.begin_call(connection, api),
             WorldInput::Call { connection, api: None } => drop(self.world.end_call(connection)),

@@ -86,7 +86,7 @@ impl Incarnation {
     }
 }
 
-/// A server's `node.id`. Broker ids range from 0 to [`BrokerSet::MAX`], and start at 1 by default. Controller ids start above
+/// A server's `node.id`. Broker ids range from 0 to [`BrokerId::MAX`], and start at 1 by default. Controller ids start above
 /// [`BrokerId::CONTROLLERS`], following a common convention among operators. Controller ids appear in quorum requests and in the
 /// metadata log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -96,8 +96,11 @@ impl BrokerId {
     /// The value above which controller node ids start. Controller `k1` is node 3001.
     pub const CONTROLLERS: u16 = 3000;
 
+    /// The highest id of a broker.
+    pub const MAX: u16 = Self::CONTROLLERS - 2;
+
     /// An id that no server can have. It replaces an id that a client sent but that is out of range, such as a negative id.
-    pub const INVALID: Self = Self(BrokerSet::MAX + 1);
+    pub const INVALID: Self = Self(Self::MAX + 1);
 
     /// Returns the node id of a server, or `None` for a client or the simulator itself.
     #[must_use]
@@ -305,51 +308,85 @@ pub struct Digest(pub u64);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SendId(pub u32);
 
-/// A set of brokers, such as an ISR, stored as a 64-bit mask and iterated in ascending order.
+/// A set of brokers, such as an ISR, iterated in ascending order.
+///
+/// If no id is above [`BrokerSet::MAX`], the value is a bit mask of the ids. Otherwise, the value holds the lowest id and a mask of
+/// the [`BrokerSet::WINDOW`] ids that start there. Each set has exactly one encoding, so equal sets have equal values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BrokerSet(pub u64);
 
 impl BrokerSet {
-    /// The highest broker id that a set can hold.
+    /// The highest broker id in a plain bit mask, which is also the maximum number of brokers in a cluster.
     pub const MAX: u16 = 63;
+    /// The number of consecutive ids that a set can span if it contains an id above [`BrokerSet::MAX`].
+    pub const WINDOW: u16 = 48;
     /// The empty set.
     pub const EMPTY: Self = Self(0);
+
+    /// The bits that mark a window. As a plain mask, they would stand for the ids 0, 1, 62 and 63, and no cluster has all four.
+    const WINDOW_TAG: u64 = 0b11 << 62 | 0b11;
+    /// The positions of the 12 bits of the lowest id, and of the window's mask.
+    const BASE_SHIFT: u32 = 2;
+    const MASK_SHIFT: u32 = 14;
+
+    /// Returns whether every subset of the ids from `lowest` to `highest` can be stored.
+    #[must_use]
+    pub fn can_span(lowest: BrokerId, highest: BrokerId) -> bool {
+        let span = highest.0.saturating_sub(lowest.0);
+        highest.0 <= BrokerId::MAX && span < if highest.0 <= Self::MAX { Self::MAX } else { Self::WINDOW }
+    }
 
     /// Returns whether the set contains `broker`.
     #[must_use]
     #[inline] // Other crates call this method at every step.
     pub fn contains(self, broker: BrokerId) -> bool {
-        self.0 & Self::bit(broker) != 0
+        let (base, mask) = self.window();
+        mask.checked_shr(broker.0.wrapping_sub(base).into()).is_some_and(|rest| rest & 1 == 1)
     }
 
     /// Returns the set with `broker` added.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the ids are too far apart (see [`BrokerSet::can_span`]).
     #[must_use]
+    #[inline]
     pub fn with(self, broker: BrokerId) -> Self {
-        Self(self.0 | Self::bit(broker))
+        if broker.0 <= Self::MAX && self.window().0 == 0 { Self(self.0 | 1 << broker.0) } else { self.with_far(broker) }
+    }
+
+    fn with_far(self, broker: BrokerId) -> Self {
+        let lowest = self.iter().next().map_or(broker, |first| first.min(broker));
+        let highest = self.iter().last().map_or(broker, |last| last.max(broker));
+        assert!(Self::can_span(lowest, highest), "the scenario parser rejects broker ids that are too far apart");
+        Self::from_window(lowest.0, self.iter().chain([broker]).fold(0, |mask, member| mask | 1 << (member.0 - lowest.0)))
     }
 
     /// Returns the set with `broker` removed.
     #[must_use]
     pub fn without(self, broker: BrokerId) -> Self {
-        Self(self.0 & !Self::bit(broker))
+        let (base, mask) = self.window();
+        let mask = mask & !1_u64.checked_shl(broker.0.wrapping_sub(base).into()).unwrap_or(0);
+        if base == 0 { Self(mask) } else { Self::from_window(base, mask) }
     }
 
     /// Returns the union of the two sets.
     #[must_use]
     pub fn union(self, other: Self) -> Self {
-        Self(self.0 | other.0)
+        if self.window().0 == 0 && other.window().0 == 0 { Self(self.0 | other.0) } else { other.iter().fold(self, Self::with) }
     }
 
     /// Returns whether this set is a superset of `other`.
     #[must_use]
     pub fn covers(self, other: Self) -> bool {
-        self.0 & other.0 == other.0
+        let ((base, mask), (other_base, other_mask)) = (self.window(), other.window());
+        if base == other_base { mask & other_mask == other_mask } else { other.iter().all(|broker| self.contains(broker)) }
     }
 
     /// Returns the number of brokers in the set.
     #[must_use]
     pub fn len(self) -> usize {
-        self.0.count_ones() as usize
+        self.window().1.count_ones() as usize
     }
 
     /// Returns whether the set is empty.
@@ -360,13 +397,33 @@ impl BrokerSet {
 
     /// Returns the brokers in ascending order.
     pub fn iter(self) -> impl Iterator<Item = BrokerId> {
-        (0..=Self::MAX).map(BrokerId).filter(move |broker| self.contains(*broker))
+        let (base, mut mask) = self.window();
+        std::iter::from_fn(move || {
+            let position = u16::try_from(mask.trailing_zeros()).ok().filter(|_| mask != 0)?;
+            mask &= mask - 1;
+            Some(BrokerId(base + position))
+        })
     }
 
+    /// Returns the id that the lowest bit stands for, and the mask. The id is 0 for a plain mask.
     #[inline]
-    fn bit(broker: BrokerId) -> u64 {
-        assert!(broker.0 <= Self::MAX, "the scenario parser rejects broker ids above 63");
-        1 << broker.0
+    fn window(self) -> (u16, u64) {
+        if self.0 & Self::WINDOW_TAG != Self::WINDOW_TAG {
+            return (0, self.0);
+        }
+        match u16::try_from(self.0 >> Self::BASE_SHIFT & 0xFFF) {
+            Ok(base @ 1..=BrokerId::MAX) => (base, (self.0 & !Self::WINDOW_TAG) >> Self::MASK_SHIFT),
+            _ => (0, self.0),
+        }
+    }
+
+    fn from_window(base: u16, mask: u64) -> Self {
+        let Some(highest) = mask.checked_ilog2() else { return Self::EMPTY };
+        if u32::from(base) + highest <= u32::from(Self::MAX) {
+            return Self(mask << base);
+        }
+        let unused = mask.trailing_zeros();
+        Self(Self::WINDOW_TAG | (u64::from(base) + u64::from(unused)) << Self::BASE_SHIFT | mask >> unused << Self::MASK_SHIFT)
     }
 }
 

@@ -98,8 +98,9 @@ mod tests {
     fn every_scenario_of_the_book_is_found_by_its_path() {
         for entry in std::fs::read_dir("book/scenarios").expect("a folder of ours") {
             let path = entry.expect("a file").path().display().to_string();
-            // The directory also holds a history (`.edn`) and an input for an admin tool (`.json`).
-            assert!(embedded(&path).is_some() || path.ends_with(".edn") || path.ends_with(".json"), "{path} is not built in");
+            // The directory also holds a history, an input for an admin tool and the files for `tribunal import`.
+            let is_other = [".edn", ".json", ".properties", ".txt"].iter().any(|extension| path.ends_with(extension));
+            assert!(embedded(&path).is_some() || is_other, "{path} is not built in");
         }
     }
 }

@@ -56,6 +56,8 @@ pub use parts::model::{
     ClockSpec, Cluster, Comparison, ConsumerSpec, CountSpec, DiskSpec, Expectation, Functions, Load, NetworkSpec, ProducerSpec,
     Promise, RuleBlock, Scenario, ScenarioKind, ServerSpec, ServiceSpec, Vary,
 };
+pub use parts::releases::MixedReleases;
+pub(crate) use parts::releases::ReleaseInstaller;
 pub(crate) use parts::security_model::TokenSpec;
 pub use parts::security_model::{Holder, Security, SecurityFault, UserSpec, Validity};
 pub use parts::strategy::{CriticalEvent, SearchStrategy, Tail};

@@ -61,6 +61,8 @@ pub struct SimDisk {
     /// The total size of all files, in bytes.
     used: u64,
     capacity: Option<u64>,
+    /// The capacities that faults have set. The smallest capacity applies.
+    limits: Vec<(u64, FaultIndex)>,
     /// The server's wall clock time, which is used for file modification times.
     wall: Timestamp,
 }
@@ -116,6 +118,11 @@ impl SimDisk {
         self.capacity = bytes;
     }
 
+    /// Limits the capacity until the rules of the fault `id` are removed. A write that exceeds the capacity is reported as faulted.
+    pub(crate) fn limit_capacity(&mut self, id: FaultIndex, bytes: u64) {
+        self.limits.push((bytes, id));
+    }
+
     /// Adds a fault rule. If several rules match a disk call, the first matching rule applies.
     pub fn add_rule(&mut self, rule: DiskRule) {
         self.faults.add(rule);
@@ -124,6 +131,7 @@ impl SimDisk {
     /// Removes the rules that the given fault added.
     pub fn remove_rule(&mut self, id: FaultIndex) {
         self.faults.remove(id);
+        self.limits.retain(|(_, other)| *other != id);
     }
 
     /// Returns whether a fault has affected any disk call that has not been reported yet.
@@ -199,8 +207,13 @@ impl SimDisk {
 
     /// Appends bytes without applying fault rules. If the disk fills up, the bytes that fit stay in the file, as in a short write.
     fn put(&mut self, file: FilePath, bytes: Bytes) -> Result<u64, StorageError> {
-        let room = self.capacity.map_or(u64::MAX, |capacity| capacity.saturating_sub(self.used));
+        let limit = self.limits.iter().min().copied();
+        let capacity = limit.map(|(bytes, _)| bytes).or(self.capacity);
+        let room = capacity.map_or(u64::MAX, |capacity| capacity.saturating_sub(self.used));
         let is_too_much = bytes.len() as u64 > room;
+        if let Some((_, rule)) = limit.filter(|_| is_too_much) {
+            self.faults.note(file, CallFault { fault: DiskFault::Full, rule, luck: 0, stall: Duration::ZERO }, None);
+        }
         let fits = if is_too_much { bytes.slice(..usize::try_from(room).unwrap_or(0)) } else { bytes };
         self.used += fits.len() as u64;
         let wall = self.wall;

@@ -40,6 +40,8 @@ pub enum WorldInput {
     Call { connection: ConnectionNumber, api: Option<u8> },
     /// A call to `log_in`.
     LogIn { connection: ConnectionNumber, identity: Arc<Identity>, login: Option<Login> },
+    /// A call to `set_client_id`.
+    ClientId { connection: ConnectionNumber, id: String },
 }
 
 /// The inputs recorded since the host last collected them, or `None` if recording is disabled.
@@ -91,4 +93,5 @@ tagged_union!(WorldInput, "input", {
     8 New { text, seed },
     9 Call { connection, api },
     10 LogIn { connection, identity, login },
+    11 ClientId { connection, id },
 });

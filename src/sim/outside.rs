@@ -8,12 +8,14 @@
 //! Invariant: the requests on a connection reach the server in the order in which they were sent, or not at all.
 
 use std::sync::Arc;
+use tribunal_model::sorted::SortedMap;
 
 use super::env::SimEnv;
 use super::transport::{Flight, Transport};
 use crate::context::{Message, ServiceReply};
 use crate::event::ConnectionNumber;
 use crate::ids::ProcessId;
+use crate::time::Duration;
 
 /// A response or connection reset that has arrived for an external client.
 pub type Arrival = (ConnectionNumber, Message);
@@ -35,12 +37,17 @@ pub(super) struct Outside {
     arrivals: Vec<Arrival>,
     /// The replies that simulated clients have produced for their services.
     replies: Vec<(ProcessId, ServiceReply)>,
+    /// The throttle time of the latest response on each connection, until the host collects it.
+    pub(super) throttles: SortedMap<ConnectionNumber, Duration>,
 }
 
 impl Outside {
     /// Reads a response or a reset on behalf of an external client, which has no state machine to do so.
     pub(super) fn receive(&mut self, flight: Arc<Flight>, transport: &mut Transport, env: &mut SimEnv) {
         let connection = flight.connection;
+        if flight.throttle > Duration::ZERO {
+            self.throttles.insert(connection, flight.throttle);
+        }
         self.arrivals.extend(transport.read_response(flight, env).map(|(message, _)| (connection, message)));
     }
 

@@ -14,6 +14,7 @@ use crate::client::admin::{Admin, AdminSetup};
 use crate::client::consumer::{Consumer, ConsumerSetup};
 use crate::client::producer::{Producer, ProducerSetup};
 use crate::client::service::{Service, ServiceSetup};
+use crate::config::Release;
 use crate::context::{Command, Context, Effect, Input, Machine};
 use crate::event::{CrashKind, FaultIndex, GroupId, MemberId};
 use crate::ids::{Incarnation, ProcessId, Step};
@@ -160,6 +161,8 @@ pub(super) struct Slot {
     pub is_in_quorum: bool,
     /// Whether the consumer starts with the group protocol that its configuration does not select.
     pub is_protocol_switched: bool,
+    /// The Kafka release that is installed on a server, or `None` for the release of the cluster.
+    pub release: Option<Release>,
     /// The sender of the latest message that the process has received.
     pub last_sender: Option<ProcessIndex>,
 }
@@ -230,6 +233,7 @@ impl Slot {
             is_unfenced: false,
             is_in_quorum: false,
             is_protocol_switched: false,
+            release: None,
             last_sender: None,
         }
     }

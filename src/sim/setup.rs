@@ -11,11 +11,11 @@ use crate::choice::Pin;
 use crate::config::{BrokerConfig, GroupProtocol, ProducerConfig, TopicConfig, TransactionRules};
 use crate::context::Command;
 use crate::controller::records::MetadataRecord;
-use crate::event::{RunFacts, VoterSetFacts};
+use crate::event::{Purpose, RunFacts, VoterSetFacts};
 use crate::ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
 use crate::node::NodeSetup;
 use crate::protocol::CreateTopicsRequest;
-use crate::scenario::{Chaos, ClockSpec, DiskSpec, Functions, Scenario, run_text};
+use crate::scenario::{Chaos, ClockSpec, DiskSpec, Functions, ReleaseInstaller, Scenario, run_text};
 use crate::time::{Duration, Instant};
 
 /// The trace format version. The version changes whenever an older release would misread a new trace.
@@ -26,7 +26,8 @@ pub(super) struct Setup {
     /// The list of all processes: brokers first, then controllers, and then clients in ID order.
     processes: Vec<ProcessSpec>,
     brokers: usize,
-    first_broker: BrokerId,
+    /// The index of each broker, by ID.
+    broker_indexes: Vec<Option<usize>>,
     /// The number of dedicated controllers, which are not also brokers.
     lone_controllers: usize,
     /// The servers that have the controller role. The initial voters come before the standby controllers.
@@ -46,6 +47,10 @@ pub(super) struct Setup {
     pub chaos_plan: ChaosPlan,
     pub spares_single_copies: bool,
     functions: Functions,
+    pub installer: ReleaseInstaller,
+    /// Whether a client overrides `connections.max.idle.ms`.
+    pub has_idle_limits: bool,
+    default_idle_limit: Duration,
     /// The records that bootstrap the metadata log.
     first_records: Arc<Vec<MetadataRecord>>,
     /// The admin client's connection setup timeouts, which are the profile's defaults.
@@ -62,6 +67,20 @@ struct ProcessSpec {
     plan: Arc<ScriptPlan>,
 }
 
+impl ProcessSpec {
+    /// Returns the `connections.max.idle.ms` of the client that opens the connections with this purpose.
+    fn idle_limit(&self, purpose: Purpose) -> Option<Duration> {
+        match &self.setup {
+            ProcessSetup::Producer(setup) => Some(setup.config.connection_idle_max),
+            ProcessSetup::Consumer(setup) if purpose == Purpose::Producer => {
+                setup.application.writes.as_ref().map(|writes| writes.config.connection_idle_max)
+            }
+            ProcessSetup::Consumer(setup) => Some(setup.config.connection_idle_max),
+            ProcessSetup::Node(_) | ProcessSetup::Admin(_) | ProcessSetup::Service(_) => None,
+        }
+    }
+}
+
 impl Setup {
     pub(super) fn new(scenario: &Scenario) -> Self {
         let mut processes = servers(scenario);
@@ -69,15 +88,20 @@ impl Setup {
         let lone_controllers = processes.len() - brokers;
         processes.extend(clients(scenario));
         let racks: Vec<_> = processes.iter().map(|process| (process.id, process.rack.as_deref())).collect();
+        let default_idle_limit = ProducerConfig::of(scenario.profile).connection_idle_max;
+        let limits = processes.iter().flat_map(|process| [Purpose::Client, Purpose::Producer].map(|it| process.idle_limit(it)));
         Self {
+            has_idle_limits: limits.flatten().any(|limit| limit != default_idle_limit),
+            default_idle_limit,
+            installer: ReleaseInstaller::new(scenario),
             latencies: Latencies::new(scenario, &racks),
             processes,
             brokers,
-            first_broker: scenario.cluster.first_broker(),
+            broker_indexes: broker_indexes(scenario),
             lone_controllers,
             controllers: scenario.cluster.controllers(),
             voters: usize::from(scenario.cluster.voters),
-            has_transaction_epochs: scenario.variants.transactions == TransactionRules::Version2,
+            has_transaction_epochs: scenario.weakest_variants().transactions == TransactionRules::Version2,
             is_voter_uuid_on: scenario.variants.voter_uuid.is_on(),
             topic_defaults: scenario.cluster.topic_defaults.clone(),
             end: Instant::ZERO.plus(scenario.duration),
@@ -100,7 +124,7 @@ impl Setup {
 
     pub(super) fn index_of(&self, process: ProcessId) -> ProcessIndex {
         let position = match process {
-            ProcessId::Broker(id) => id.0.checked_sub(self.first_broker.0).map(usize::from),
+            ProcessId::Broker(id) => self.broker_indexes.get(usize::from(id.0)).copied().flatten(),
             ProcessId::Controller(number) => usize::from(number).checked_sub(1).map(|nth| self.brokers + nth),
             ProcessId::Client(number) => usize::from(number).checked_sub(1).map(|nth| self.brokers + self.lone_controllers + nth),
             ProcessId::World => None,
@@ -126,6 +150,11 @@ impl Setup {
             ProcessSetup::Consumer(setup) => (setup.config.connection_setup_timeout, setup.config.connection_setup_timeout_max),
             ProcessSetup::Admin(_) | ProcessSetup::Service(_) => self.admin_setup_timeouts,
         }
+    }
+
+    /// Returns the `connections.max.idle.ms` of a producer or consumer. The default value is returned only with `or_default`.
+    pub(super) fn idle_limit(&self, client: ProcessIndex, purpose: Purpose, or_default: bool) -> Option<Duration> {
+        self.process(client).idle_limit(purpose).filter(|limit| or_default || *limit != self.default_idle_limit)
     }
 
     pub(super) fn servers_in(&self, rack: &str) -> Vec<ProcessIndex> {
@@ -160,7 +189,8 @@ impl Setup {
     }
 
     pub(super) fn broker_ids(&self) -> impl Iterator<Item = BrokerId> + use<> {
-        (self.first_broker.0..).take(self.brokers).map(BrokerId)
+        let ids = self.processes.iter().take(self.brokers).filter_map(|process| BrokerId::of(process.id));
+        ids.collect::<Vec<_>>().into_iter()
     }
 
     /// Returns whether a process is a consumer or a service. Consumers and services are the only clients that random faults can
@@ -186,10 +216,14 @@ impl Setup {
         &self.process(index).name
     }
 
-    /// Builds a process's state machine. If `is_protocol_switched` is set, a consumer uses the other `group.protocol`.
-    pub(super) fn build(&self, index: ProcessIndex, is_protocol_switched: bool) -> Process {
-        let mut setup = self.process(index).setup.clone();
-        if let (ProcessSetup::Consumer(consumer), true) = (&mut setup, is_protocol_switched) {
+    /// Builds a process's state machine. The slot holds the changes that faults have made to the process's configuration.
+    pub(super) fn build(&self, slot: &Slot) -> Process {
+        let mut setup = self.process(slot.index).setup.clone();
+        if let (ProcessSetup::Node(node), Some(release)) = (&mut setup, slot.release) {
+            let NodeSetup { config, variants, .. } = Arc::make_mut(node);
+            self.installer.install(release, slot.id, config, variants);
+        }
+        if let (ProcessSetup::Consumer(consumer), true) = (&mut setup, slot.is_protocol_switched) {
             let protocol = &mut Arc::make_mut(consumer).config.group_protocol;
             *protocol = if *protocol == GroupProtocol::Classic { GroupProtocol::Consumer } else { GroupProtocol::Classic };
         }
@@ -206,7 +240,11 @@ impl Setup {
 
     pub(super) fn slots(&self) -> Slots {
         let clock = |process: &ProcessSpec| Clock::new(process.clock.offset_us, process.clock.drift_ppm);
-        Slots(self.indexes().zip(&self.processes).map(|(index, process)| Slot::new(index, process.id, clock(process))).collect())
+        let slot = |(index, process): (_, &ProcessSpec)| Slot {
+            release: self.installer.first_release(process.id),
+            ..Slot::new(index, process.id, clock(process))
+        };
+        Slots(self.indexes().zip(&self.processes).map(slot).collect())
     }
 
     pub(super) fn scripts(&self) -> Vec<Script> {
@@ -235,6 +273,15 @@ impl Setup {
     fn process(&self, index: ProcessIndex) -> &ProcessSpec {
         self.processes.get(index.as_usize()).expect("every process index is valid")
     }
+}
+
+fn broker_indexes(scenario: &Scenario) -> Vec<Option<usize>> {
+    let mut indexes = Vec::new();
+    for (index, broker) in scenario.cluster.broker_ids().enumerate() {
+        indexes.resize(usize::from(broker.0), None);
+        indexes.push(Some(index));
+    }
+    indexes
 }
 
 fn clock_of(scenario: &Scenario, process: ProcessId) -> ClockSpec {

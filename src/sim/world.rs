@@ -95,6 +95,8 @@ pub struct Turn {
     deadline: Option<Instant>,
     heartbeat: Option<Instant>,
     is_for_heartbeat: bool,
+    /// The throttle time in the response that is being handled.
+    throttle: Duration,
     failed_assertion: Option<String>,
 }
 
@@ -250,6 +252,13 @@ impl World {
         let Some(input) = turn.input.take() else { return };
         let disk = Arc::make_mut(&mut self.slots[turn.index].disk);
         let mut context = Context::new(turn.moment, disk, &mut self.env.choices, &mut turn.out);
+        match &input {
+            Input::Message(Message::Request { from: client @ ProcessId::Client(_), reply_to, .. }) => {
+                let name = || self.env.setup.name_at(self.env.setup.index_of(*client));
+                context.set_client_id(self.transport.client_id(reply_to.connection).unwrap_or_else(name));
+            }
+            _ => context.set_throttle_time(turn.throttle),
+        }
         let outcome = guarded(|| {
             process.step(input, &mut context);
             // Read the deadlines inside the closure that catches panics, because a failed assertion leaves the state machine in an
@@ -335,7 +344,7 @@ impl World {
     /// Builds a new state machine for a process. The process's disk remains part of the simulation.
     #[must_use]
     pub fn build(&self, index: ProcessIndex) -> Process {
-        self.env.setup.build(index, self.slots[index].is_protocol_switched)
+        self.env.setup.build(&self.slots[index])
     }
 
     /// Adds a fault to a run in progress, and returns the fault's index and start time. If the requested time has passed, the fault

@@ -20,6 +20,8 @@ const OTHER_RANGES: &[(&str, Owner, &[&str])] = &[
     ),
     ("the same", Owner::Producer, &["socket.connection.setup.timeout.ms", "socket.connection.setup.timeout.max.ms"]),
     ("the same", Owner::Consumer, &["socket.connection.setup.timeout.ms", "socket.connection.setup.timeout.max.ms"]),
+    ("every negative value disables the limit, so -1 is enough", Owner::Producer, &["connections.max.idle.ms"]),
+    ("the same", Owner::Consumer, &["connections.max.idle.ms"]),
     (
         "with less than 1 ms simulated time would never pass",
         Owner::Broker,

@@ -143,6 +143,7 @@ const OWN_KEYS: &[(&str, Result<&str, &str>)] = &[
     ("start", Ok("1s")),
     ("start-every", Ok("20ms")),
     ("stop", Ok("3s")),
+    ("kafka", Ok("3.9")),
     ("disabled", Err("`disabled` cannot be changed by a setting")),
     ("config", Err("`config` has a different name when used as a setting (use `consumer.NAME.KEY`)")),
     ("processing", Err("`processing` has a different name when used as a setting (use `consumer.NAME.processing.KEY`)")),
@@ -329,6 +330,10 @@ fn is_of_pattern(text: &str, pattern: &str) -> bool {
     if pattern.starts_with("^(<=") {
         let number = text.trim_start_matches(['<', '>', '=', '!']);
         return number != text && number.trim().parse::<u64>().is_ok();
+    }
+    if let Some(series) = pattern.strip_prefix("^(").and_then(|rest| rest.strip_suffix(r")(\.[0-9]+)?$")) {
+        let is_patch = |rest: &str| rest.is_empty() || rest.strip_prefix('.').is_some_and(|patch| patch.parse::<u32>().is_ok());
+        return series.split('|').any(|series| text.strip_prefix(&series.replace('\\', "")).is_some_and(is_patch));
     }
     is_time(text)
 }

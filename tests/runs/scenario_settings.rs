@@ -94,7 +94,7 @@ fn a_topics_size_and_a_producers_load_are_set_too() {
     );
     assert_eq!(
         message("producer.p1.topic", "bills"),
-        "`topic` cannot be changed by a setting (the available settings for a producer are `start`, `user`, `load.KEY` and Kafka's configuration keys)"
+        "`topic` cannot be changed by a setting (the available settings for a producer are `start`, `user`, `kafka`, `load.KEY` and Kafka's configuration keys)"
     );
     assert_eq!(
         message("topic.orders.replication-factor", "4"),

@@ -131,6 +131,8 @@ impl Layers<'_> {
                 });
                 set.chain(self.undefined(resource, ConfigSource::DynamicDefault)).collect()
             }
+            // No resource type of DescribeConfigs selects a quota.
+            ConfigResource::Quota(_) => Vec::new(),
             ConfigResource::Group(_) => {
                 let mut own: BTreeMap<&str, &str> = self.0.image.config_of(resource).collect();
                 let mut all: Vec<_> = definitions::of_group().map(|key| self.of_group(&key, own.remove(key.name))).collect();

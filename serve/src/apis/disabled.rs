@@ -1,5 +1,4 @@
-//! The APIs of features that Tribunal does not model: delegation tokens, share groups, Streams groups, changes to client quotas and
-//! unregistering a broker.
+//! The APIs of features that Tribunal does not model: delegation tokens, share groups, Streams groups and unregistering a broker.
 //!
 //! A Kafka broker advertises these APIs even if the feature is disabled, and clients such as franz-go derive the broker's release
 //! from the advertised APIs. Each handler responds like a broker that has no `delegation.token.secret.key` and has `share.version`
@@ -9,9 +8,6 @@
 
 use tribunal::error::ErrorCode;
 use tribunal::security::{ANONYMOUS, Identity, Operation};
-use tribunal_wire::messages::alter_client_quotas::{
-    AlterClientQuotasRequest, AlterClientQuotasResponse, AnsweredEntityData, AnsweredEntryData, EntityData,
-};
 use tribunal_wire::messages::alter_share_group_offsets::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse};
 use tribunal_wire::messages::create_delegation_token::{CreateDelegationTokenRequest, CreateDelegationTokenResponse};
 use tribunal_wire::messages::delete_share_group_offsets::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse};
@@ -93,19 +89,6 @@ fn admin_error(call: &ClientCall<'_>, operation: Operation, feature: &str) -> (i
         Ok(()) => (UNSUPPORTED_VERSION, Some(format!("Tribunal does not support {feature}."))),
         Err(denial) => (denial.number(), Some(NO_RIGHT.to_owned())),
     }
-}
-
-pub(super) fn alter_quotas(request: AlterClientQuotasRequest, call: &ClientCall<'_>) -> CallPlan {
-    let (error_code, error_message) = admin_error(call, Operation::AlterConfigs, "client quotas");
-    let entity =
-        |EntityData { entity_type, entity_name, .. }| AnsweredEntityData { entity_type, entity_name, ..Default::default() };
-    let entries = request.entries.into_iter().map(|entry| AnsweredEntryData {
-        error_code,
-        error_message: error_message.clone(),
-        entity: entry.entity.into_iter().map(entity).collect(),
-        ..Default::default()
-    });
-    CallPlan::answer(&AlterClientQuotasResponse { entries: entries.collect(), ..Default::default() }, call.at)
 }
 
 pub(super) fn unregister_broker(_: UnregisterBrokerRequest, call: &ClientCall<'_>) -> CallPlan {

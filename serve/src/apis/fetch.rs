@@ -121,6 +121,7 @@ fn body(
     };
     let body = FetchResponse {
         error_code: number_of(error),
+        throttle_time_ms: cluster.throttle_ms,
         session_id: context.id(),
         responses,
         node_endpoints: leaders.iter().map(endpoint).collect(),

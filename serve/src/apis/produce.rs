@@ -203,7 +203,10 @@ fn answer(
     leaders.sort_by_key(|leader| leader.leader);
     leaders.dedup_by_key(|leader| leader.leader);
     let node_endpoints = leaders.iter().map(|leader| endpoint(*leader, cluster)).collect();
-    CallPlan::answer(&ProduceResponse { responses, node_endpoints, ..Default::default() }, at)
+    CallPlan::answer(
+        &ProduceResponse { responses, node_endpoints, throttle_time_ms: cluster.throttle_ms, ..Default::default() },
+        at,
+    )
 }
 
 fn of_partition(index: i32, result: Result<ProducedPartition, ErrorCode>) -> PartitionProduceResponse {

@@ -16,7 +16,6 @@ use tribunal::security::{Credential, Operation, ScramMechanism, Secret};
 use tribunal_wire::messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, AlterUserScramCredentialsResult,
 };
-use tribunal_wire::messages::describe_client_quotas::{DescribeClientQuotasRequest, DescribeClientQuotasResponse};
 use tribunal_wire::messages::describe_user_scram_credentials::{
     CredentialInfo, DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse, DescribeUserScramCredentialsResult,
 };
@@ -141,11 +140,4 @@ pub(super) fn alter(request: AlterUserScramCredentialsRequest, call: &ClientCall
         });
         CallPlan::answer(&AlterUserScramCredentialsResponse { results: results.collect(), ..Default::default() }, at)
     })
-}
-
-/// Reports that no quotas exist. `kafka-configs.sh --describe --entity-type users` fetches quotas before it fetches credentials.
-pub(super) fn describe_quotas(_: DescribeClientQuotasRequest, call: &ClientCall<'_>) -> CallPlan {
-    let refusal = call.cluster.need_on_cluster(Operation::DescribeConfigs).err();
-    let error_code = refusal.map_or(code::NONE, ErrorCode::number);
-    CallPlan::answer(&DescribeClientQuotasResponse { error_code, error_message: None, ..Default::default() }, call.at)
 }

@@ -67,7 +67,7 @@ const REFUSALS_MAX: usize = 1_000;
 
 const WAKER: Token = Token(CONNECTIONS - 1);
 /// The first `mio` token for client connections. Listeners use their broker IDs as tokens.
-const CONNECTIONS: usize = 1_000;
+const CONNECTIONS: usize = BrokerId::CONTROLLERS as usize;
 
 /// Connects external clients to a simulated cluster over real sockets.
 pub struct Host {
@@ -297,7 +297,8 @@ impl Host {
         let Some(connection) = self.connections.get_mut(&token) else { return Ok(()) };
         let Some(Pending { address, responses, finish, sends, .. }) = connection.pending.take() else { return Ok(()) };
         sends.into_iter().for_each(|dropped| dropped.lost(connection.client, world));
-        let Some(cluster) = BrokerCluster::seen_by(
+        let throttle = connection.number.map(|number| world.take_throttle_time(number)).unwrap_or_default();
+        let Some(mut cluster) = BrokerCluster::seen_by(
             connection.broker,
             world,
             (&self.endpoints, &self.settings),
@@ -305,6 +306,7 @@ impl Host {
         ) else {
             return Err(End::Gone);
         };
+        cluster.throttle_ms = i32::try_from(throttle.as_millis()).unwrap_or(i32::MAX);
         let plan = finish(responses, &cluster);
         connection.login_failure = None;
         self.follow_harmed(token, plan, address, world)
@@ -385,6 +387,11 @@ impl Host {
             return Ok(());
         }
         self.harms.decide(token, key, &call, &plan);
+        // The name of a simulated process cannot hold every `client.id`, and a quota needs the exact ID.
+        let has_quotas = call.cluster.image.quota_entities().next().is_some();
+        if let Some(number) = self.connections.get(&token).and_then(|connection| connection.number).filter(|_| has_quotas) {
+            world.set_client_id(number, &client);
+        }
         if apis::DISABLED.contains(&key) {
             self.report_refusal(key, version, &client);
         }

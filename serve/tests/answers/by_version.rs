@@ -8,11 +8,11 @@ use std::fmt::{Debug, Write as _};
 
 use bytes::Bytes;
 use tribunal_wire::messages::{
-    add_offsets_to_txn, add_partitions_to_txn, add_raft_voter, alter_configs, alter_partition_reassignments,
-    alter_replica_log_dirs, alter_user_scram_credentials as alter_users, api_versions, consumer_group_describe,
-    consumer_group_heartbeat, create_acls, create_partitions, create_topics, delete_acls, delete_groups, delete_records,
-    delete_topics, describe_acls, describe_client_quotas, describe_cluster, describe_configs, describe_groups, describe_log_dirs,
-    describe_producers, describe_quorum, describe_topic_partitions, describe_transactions,
+    add_offsets_to_txn, add_partitions_to_txn, add_raft_voter, alter_client_quotas as alter_quotas, alter_configs,
+    alter_partition_reassignments, alter_replica_log_dirs, alter_user_scram_credentials as alter_users, api_versions,
+    consumer_group_describe, consumer_group_heartbeat, create_acls, create_partitions, create_topics, delete_acls, delete_groups,
+    delete_records, delete_topics, describe_acls, describe_client_quotas, describe_cluster, describe_configs, describe_groups,
+    describe_log_dirs, describe_producers, describe_quorum, describe_topic_partitions, describe_transactions,
     describe_user_scram_credentials as describe_users, elect_leaders, end_txn, fetch, find_coordinator, heartbeat,
     incremental_alter_configs, init_producer_id, join_group, leave_group, list_config_resources, list_groups, list_offsets,
     list_partition_reassignments, list_transactions, metadata, offset_commit, offset_delete, offset_fetch, offset_for_leader_epoch,
@@ -941,6 +941,14 @@ const USERS: &[Situation] = &[
             asked.of_any::<describe_client_quotas::DescribeClientQuotasResponse>(
                 &describe_client_quotas::DescribeClientQuotasRequest::default(),
             )
+        },
+    },
+    Situation {
+        api: 49,
+        what: "an empty entity",
+        ask: |asked| {
+            let request = alter_quotas::AlterClientQuotasRequest { entries: vec![Default::default()], ..Default::default() };
+            asked.of_any::<alter_quotas::AlterClientQuotasResponse>(&request)
         },
     },
     Situation {

@@ -3,7 +3,6 @@
 //! Each line of `kafka-disabled.txt` contains an API key, a version, a request body and the response body of Apache Kafka 4.3.0 in
 //! hexadecimal. That broker had a PLAINTEXT listener, and `share.version` and `streams.version` at level 0.
 
-use tribunal_wire::messages::alter_client_quotas::{AlterClientQuotasRequest, AlterClientQuotasResponse, EntityData, EntryData};
 use tribunal_wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use tribunal_wire::messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use tribunal_wire::{Reader, Wire};
@@ -11,13 +10,12 @@ use tribunal_wire::{Reader, Wire};
 use crate::client::{Cluster, version};
 
 const RECORDED: &str = include_str!("kafka-disabled.txt");
-const ALTER_CLIENT_QUOTAS: i16 = 49;
 const UNREGISTER_BROKER: i16 = 64;
 const UNSUPPORTED_VERSION: i16 = 35;
 
 /// Returns whether this module tests the errors of an API.
 pub fn covers(key: i16) -> bool {
-    [ALTER_CLIENT_QUOTAS, UNREGISTER_BROKER].contains(&key) || RECORDED.lines().any(|line| line.starts_with(&format!("{key} ")))
+    key == UNREGISTER_BROKER || RECORDED.lines().any(|line| line.starts_with(&format!("{key} ")))
 }
 
 fn decode<T: Wire>(digits: &str, key: i16, number: i16) -> T {
@@ -50,15 +48,9 @@ fn a_disabled_feature_gets_the_same_response_as_in_kafka() {
 }
 
 #[test]
-fn changing_a_quota_or_unregistering_a_broker_fails_with_a_reason() {
+fn unregistering_a_broker_fails_with_a_reason() {
     let cluster = Cluster::start();
     let mut client = cluster.connect(1);
-    let entity = vec![EntityData { entity_type: "user".to_owned(), entity_name: Some("anna".to_owned()), ..Default::default() }];
-    let request = AlterClientQuotasRequest { entries: vec![EntryData { entity, ..Default::default() }], ..Default::default() };
-    let altered: AlterClientQuotasResponse = client.ask(ALTER_CLIENT_QUOTAS, 1, &request);
-    let entry = &altered.entries[0];
-    assert_eq!((entry.error_code, entry.entity[0].entity_name.as_deref()), (UNSUPPORTED_VERSION, Some("anna")));
-    assert_eq!(entry.error_message.as_deref(), Some("Tribunal does not support client quotas."));
     let request = UnregisterBrokerRequest { broker_id: 2, ..Default::default() };
     let unregistered: UnregisterBrokerResponse = client.ask(UNREGISTER_BROKER, 0, &request);
     assert_eq!(unregistered.error_code, UNSUPPORTED_VERSION);

@@ -13,6 +13,7 @@ mod config_resources;
 mod disabled;
 mod groups;
 mod operators;
+mod quotas;
 mod sockets;
 mod transactions;
 

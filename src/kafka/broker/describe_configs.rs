@@ -29,6 +29,7 @@ impl Handler<DescribeConfigsRequest> for Broker {
             // A broker does not know the static configuration of other brokers.
             ConfigResource::Broker(_) => Err(ErrorCode::InvalidRequest),
             ConfigResource::Cluster => Ok(self.describe_set(&request.resource, ConfigSource::DynamicDefault)),
+            ConfigResource::Quota(_) => Ok(self.describe_set(&request.resource, ConfigSource::DynamicDefault)),
             ConfigResource::Group(_) => Ok(self.describe_set(&request.resource, ConfigSource::Group)),
         };
         cx.reply(reply_to, DescribeConfigsResponse { result }.into());

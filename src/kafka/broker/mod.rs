@@ -19,10 +19,11 @@
 //!
 //! Source: Kafka's `BrokerServer`, `KafkaApis`, `ReplicaManager`.
 //!
-//! Not modeled: multiple listeners, quotas, fetch sessions (KIP-227), request queues and threads.
+//! Not modeled: multiple listeners, fetch sessions (KIP-227), request queues and threads.
 //!
 //! * `core` holds the state that all components share.
 //! * `security` authenticates and authorizes each request, and [`router`] then dispatches the request.
+//! * `quotas` throttles the clients that exceed their produce or fetch quotas.
 //! * [`produce`], [`fetch`], [`list_offsets`], [`offset_for_leader_epoch`], [`metadata`], `delete_records` and `describe_configs`
 //!   each handle one API.
 //! * [`forwarding`] forwards requests to the controller, and [`release`] completes delayed requests.
@@ -59,6 +60,7 @@ pub mod offset_for_leader_epoch;
 mod peers;
 pub mod produce;
 mod producer_ids;
+mod quotas;
 mod refusal;
 pub mod release;
 pub mod replicator;
@@ -91,6 +93,7 @@ use forwarding::Forwarding;
 use groups::Groups;
 use lifecycle::{Lifecycle, LifecycleStep};
 use producer_ids::ProducerIdSource;
+use quotas::Quotas;
 use replicator::Replicator;
 use roles::NewPartitions;
 use source::MetadataSource;
@@ -126,6 +129,7 @@ pub struct Broker {
     transactions: Transactions,
     new_partitions: NewPartitions,
     guard: Guard,
+    quotas: Quotas,
 }
 
 impl Broker {
@@ -158,6 +162,7 @@ impl Broker {
             transactions: Transactions::default(),
             new_partitions: NewPartitions::default(),
             guard: Guard::default(),
+            quotas: Quotas::default(),
         }
     }
 
@@ -308,6 +313,7 @@ impl Machine for Broker {
         }
         self.settle_disks(cx);
         self.guard.amend_replies(cx);
+        self.quotas.charge_replies(cx);
     }
 
     /// Returns the next heartbeat deadline. In Kafka, heartbeats use a dedicated thread and connection and do not touch the disk. A

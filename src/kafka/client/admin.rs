@@ -91,7 +91,7 @@ fn configured_broker(request: &Request) -> Option<BrokerId> {
     };
     match resource {
         ConfigResource::Broker(broker) => Some(*broker),
-        ConfigResource::Topic(_) | ConfigResource::Cluster | ConfigResource::Group(_) => None,
+        ConfigResource::Topic(_) | ConfigResource::Cluster | ConfigResource::Group(_) | ConfigResource::Quota(_) => None,
     }
 }
 

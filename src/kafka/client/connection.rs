@@ -12,7 +12,7 @@
 //! Kafka differs: Kafka's clients use `reconnect.backoff.ms` for the reconnect backoff, whereas the simulator uses
 //! `retry.backoff.ms`.
 //!
-//! This module does not model idle connection expiry, API versions or throttling.
+//! This module does not model API versions. The simulator's transport closes idle connections.
 
 use std::collections::VecDeque;
 
@@ -246,6 +246,14 @@ impl<W> Connections<W> {
         peer.failures = 0;
         peer.retry_at = None;
         timers.cancel(reconnect_due);
+        // A throttled client sends nothing to the broker until the throttle time has passed (KIP-219).
+        if cx.throttle_time() > Duration::ZERO {
+            let retry_at = cx.mono().plus(cx.throttle_time());
+            peer.retry_at = Some(retry_at);
+            timers.set(reconnect_due, retry_at, cx.trail());
+            // The broker does not read the pipelined requests in the meantime, so that time does not count toward their timeouts.
+            peer.in_flight.iter_mut().for_each(|waiting| waiting.deadline = waiting.deadline.plus(cx.throttle_time()));
+        }
         match peer.earliest_deadline() {
             None => timers.cancel(request_due),
             Some(earliest_deadline) if earliest_deadline > request.deadline || index == 0 => {
@@ -295,7 +303,7 @@ impl<W> Connections<W> {
         self.peer(broker).retry_at = None;
     }
 
-    /// Returns `true` unless the client is in a reconnect backoff for the broker.
+    /// Returns `true` unless the client is in a reconnect backoff for the broker, or the broker has throttled it.
     pub(super) fn is_available(&self, broker: BrokerId) -> bool {
         self.peers.get(usize::from(broker.0)).is_none_or(|peer| peer.retry_at.is_none())
     }

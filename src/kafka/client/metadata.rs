@@ -165,7 +165,7 @@ impl Metadata {
 
     /// Returns whether the last Metadata response listed the given broker.
     pub(super) fn has_broker(&self, broker: BrokerId) -> bool {
-        broker.0 <= BrokerSet::MAX && self.brokers.contains(broker)
+        self.brokers.contains(broker)
     }
 
     /// Marks the metadata as possibly stale, which triggers a refresh.

@@ -1,4 +1,4 @@
-//! Dynamic configuration of topics, brokers (KIP-226) and consumer groups (KIP-848).
+//! Dynamic configuration of topics, brokers (KIP-226), consumer groups (KIP-848) and client quotas (KIP-546).
 //!
 //! An operator changes configuration with an IncrementalAlterConfigs request (KIP-339). The controller validates the changes and
 //! writes one metadata record per key. The changes to a single resource are applied atomically.
@@ -109,6 +109,11 @@ fn validate_change(basis: &Basis<'_>, change: &ConfigChange) -> Result<(), Error
         }
         ConfigResource::Cluster => validate_server_key(basis, key, value.as_deref()),
         ConfigResource::Group(_) => validate_group_key(key, value.as_deref()),
+        ConfigResource::Quota(entity) => {
+            let value = value.as_deref().map(str::parse).transpose().map_err(|_| ErrorCode::InvalidRequest)?;
+            // Any key can be removed.
+            value.map_or(Ok(()), |value| entity.check(key, value)).map_err(|_| ErrorCode::InvalidRequest)
+        }
     }
 }
 

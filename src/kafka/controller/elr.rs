@@ -88,7 +88,7 @@ pub(super) fn clear(image: &MetadataImage, changed: &[ConfigResource]) -> Vec<Me
         let name = image.topic(partition.topic).map(|topic| &topic.name);
         changed.iter().any(|resource| match resource {
             ConfigResource::Topic(topic) => name == Some(topic),
-            ConfigResource::Broker(_) | ConfigResource::Cluster | ConfigResource::Group(_) => true,
+            ConfigResource::Broker(_) | ConfigResource::Cluster | ConfigResource::Group(_) | ConfigResource::Quota(_) => true,
         })
     };
     let has_last_known =

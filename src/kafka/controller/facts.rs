@@ -198,6 +198,7 @@ fn configured(resource: &ConfigResource, key: &str, value: Option<&str>) -> Cont
         ConfigResource::Broker(broker) => broker.to_string(),
         ConfigResource::Cluster => "cluster".to_owned(),
         ConfigResource::Group(group) => format!("group {group}"),
+        ConfigResource::Quota(entity) => entity.to_string(),
     };
     ControllerFact::ConfigChanged {
         change: Arc::new(ConfigFacts { resource, key: key.to_owned(), value: value.map(str::to_owned) }),

@@ -91,6 +91,13 @@ pub fn is_sensitive(key: &str) -> bool {
     }
 }
 
+/// Returns whether a key overrides a broker configuration key for one listener, as in `listener.name.internal.ssl.client.auth`.
+#[must_use]
+pub fn is_listener_key(key: &str) -> bool {
+    let Some(rest) = key.strip_prefix("listener.name.") else { return false };
+    rows(Owner::Broker).any(|row| rest.strip_suffix(row.name).is_some_and(|listener| listener.ends_with('.')))
+}
+
 /// Returns the value to store for a configuration key. No sensitive key affects the simulation, so its value is replaced before it
 /// can reach a trace or a session.
 #[must_use]

@@ -30,6 +30,8 @@ config! {
         "socket.connection.setup.timeout.ms" connection_setup_timeout: Duration = "10000" | "1000" in 1..=LONG,
         /// The maximum timeout for establishing a connection.
         "socket.connection.setup.timeout.max.ms" connection_setup_timeout_max: Duration = "30000" | "3000" in 1..=LONG,
+        /// The time without traffic after which the client closes a connection. A value of -1 keeps idle connections open.
+        "connections.max.idle.ms" connection_idle_max: Duration = "540000" | "54000" in -1..=LONG,
         /// The backoff before the first retry.
         "retry.backoff.ms" retry_backoff: Duration = "100" | "10" in 1..=LONG,
         /// The maximum backoff between retries. The backoff doubles after each retry.

@@ -6,7 +6,7 @@
 //! value from the last row that is not newer than the selected release. The final row for each setting matches the current default,
 //! so selecting the newest release is the same as omitting `kafka`.
 //!
-//! Not modeled: ZooKeeper (releases 2.8 to 3.9 behave as in KRaft mode), a `metadata.version` older than the release, and the
+//! Not modeled: ZooKeeper (releases 2.8 to 3.9 behave as in KRaft mode), differences between patch releases, and the
 //! defaults of keys that have no effect in the simulator.
 
 use super::lookup::Owner;
@@ -166,10 +166,20 @@ impl Release {
     pub const WORDS: &'static [&'static str] =
         &["2.8", "3.0", "3.1", "3.2", "3.3", "3.4", "3.5", "3.6", "3.7", "3.8", "3.9", "4.0", "4.1", "4.2", "4.3"];
 
+    /// Returns the release with a name such as `3.9` or `3.9.1`. A patch release behaves like the first release of its series.
     #[must_use]
     pub fn named(word: &str) -> Option<Self> {
+        let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+        let series = word.rsplit_once('.').filter(|(series, patch)| series.contains('.') && is_number(patch));
+        let word = series.map_or(word, |(series, _)| series);
         let index = Self::WORDS.iter().position(|other| *other == word)?;
         Self::ALL.get(index).copied()
+    }
+
+    /// Returns the latest release.
+    #[must_use]
+    pub fn latest() -> Self {
+        Self::ALL.last().copied().unwrap_or(OLDEST)
     }
 
     /// Returns the variants that apply in this release.

@@ -9,6 +9,7 @@
 mod input;
 mod outbox;
 mod peer;
+mod quota;
 mod service;
 
 use std::ops::Range;
@@ -22,7 +23,7 @@ use crate::event::{Event, Fact, MessageFacts, NetworkFact, Purpose};
 use crate::files::{FileName, FilePath, Folder};
 use crate::ids::{CorrelationId, Incarnation, LogDirectory, ProcessId, Step};
 use crate::protocol::{Request, Response};
-use crate::time::{Instant, Timestamp, Trail};
+use crate::time::{Duration, Instant, Timestamp, Trail};
 
 pub use input::{
     Command, ConsumedOffsets, ConsumerCommand, GroupOrder, Input, Message, NewRecord, ReplyTo, SeekTo, TransactionOrder,
@@ -128,6 +129,8 @@ pub struct Context<'a> {
     choices: &'a mut Choices,
     out: &'a mut Outbox,
     disk_failures: Vec<(LogDirectory, StorageError)>,
+    client_id: &'a str,
+    throttle_time: Duration,
 }
 
 impl<'a> Context<'a> {
@@ -135,7 +138,7 @@ impl<'a> Context<'a> {
     #[inline]
     pub fn new(moment: Moment, disk: &'a mut dyn Disk, choices: &'a mut Choices, out: &'a mut Outbox) -> Self {
         disk.set_wall(moment.wall);
-        Self { moment, disk, choices, out, disk_failures: Vec::new() }
+        Self { moment, disk, choices, out, disk_failures: Vec::new(), client_id: "", throttle_time: Duration::ZERO }
     }
 
     /// Returns the id of the current process.

@@ -6,10 +6,11 @@
 use std::panic::Location;
 use std::sync::Arc;
 
-use crate::event::{Event, Purpose};
+use crate::event::{ConnectionNumber, Event, Purpose};
 use crate::ids::{CorrelationId, ProcessId, Step};
 use crate::protocol::{Request, Response};
 use crate::security::Peer;
+use crate::time::Duration;
 
 use super::{ReplyTo, ServiceReply};
 
@@ -36,6 +37,15 @@ pub enum Effect {
         reply_to: ReplyTo,
         /// The event that reports the authentication failure.
         cause: Step,
+    },
+    /// A broker reads no request from a connection for some time, because the client has exceeded a quota.
+    Mute {
+        /// The client's connection.
+        connection: ConnectionNumber,
+        /// The throttle time.
+        time: Duration,
+        /// Whether a response follows, which reports the throttle time to the client.
+        has_response: bool,
     },
     /// A Kafka client returns a reply to the service that owns it.
     HandOver(Box<ServiceReply>),

@@ -446,4 +446,4 @@ fn part_at(number: u8) -> Result<Part, StorageError> {
     }
 }
 
-tagged_union!(ConfigResource, "configuration resource", { 0 Topic(name), 1 Broker(broker), 2 Cluster, 3 Group(group) });
+tagged_union!(ConfigResource, "configuration resource", { 0 Topic(name), 1 Broker(broker), 2 Cluster, 3 Group(group), 4 Quota(entity) });

@@ -82,6 +82,14 @@ facts! {
             Refused "fails to authenticate {client} as {identity}: the token {why}"
             (why = off_ms.map_or_else(|| "is invalid".to_owned(), invalidity))
             beat(!*is_repeated)
+        /// A device between a client and a server lost the state of their connection, and now drops the connection's packets.
+        [114] ConnectionForgotten { client: ProcessId, server: ProcessId, connection: ConnectionNumber, fault: FaultIndex }
+            Fault "the network forgets the connection from {client} to {server}"
+        /// A client exceeded its produce or fetch quota. The broker reads no request from the connection during the throttle time.
+        [115] ClientThrottled { client: ProcessId, api: ApiKey, throttle_ms: u64, is_repeated: bool }
+            Refused "throttles {client} for {time}, because it exceeds its {quota}"
+            (time = Duration::from_millis(*throttle_ms), quota = if *api == ApiKey::Produce { "producer_byte_rate" } else { "consumer_byte_rate" })
+            beat(!*is_repeated)
     }
 }
 
@@ -316,6 +324,8 @@ pub enum DropReason {
     SenderDied,
     /// A fault closed the connection instead of delivering the message.
     Disconnected,
+    /// A device between the two ends has forgotten the connection.
+    Forgotten,
 }
 
 tagged_enum!(DropReason {
@@ -326,4 +336,5 @@ tagged_enum!(DropReason {
     4 Closed "the connection was closed",
     5 SenderDied "the sender crashed first",
     6 Disconnected "a fault closes the connection",
+    7 Forgotten "the network has forgotten the connection",
 });

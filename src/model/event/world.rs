@@ -73,6 +73,8 @@ facts! {
         [719] TokenRefreshFailed { user: Arc<String> } Refused "the token of {user} cannot be refreshed"
         /// A user's token expired before it was refreshed. The sessions that were authenticated with the token end.
         [720] TokenExpired { user: Arc<String> } Clock "the token of {user} expires"
+        /// A server that is down received another Kafka release, which it runs from its next start.
+        [721] ReleaseInstalled { release: Arc<String> } Change "gets Kafka {release} installed"
     }
 }
 

@@ -18,6 +18,7 @@ mod partition;
 mod produce;
 mod producer_id;
 mod quorum;
+mod quota;
 mod refusal;
 mod security;
 mod transaction;
@@ -64,6 +65,7 @@ pub use quorum::{
     QuorumEpochResponse, QuorumReplica, RemoveRaftVoterRequest, RemoveRaftVoterResponse, SnapshotId, UpdateRaftVoterRequest,
     UpdateRaftVoterResponse, VoteRequest, VoteResponse, VoterChangeResponse,
 };
+pub use quota::{QuotaEntity, QuotaName};
 pub use refusal::Refusable;
 pub use security::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, CreateAclsRequest, CreateAclsResponse, CredentialChange,

@@ -4,6 +4,7 @@
 //! controller (KIP-590).
 
 use super::describe::describes;
+use super::quota::QuotaEntity;
 use super::refusal::refused;
 use crate::event::canonical::{record_fields, tagged_enum};
 use std::fmt;
@@ -36,6 +37,8 @@ pub enum ConfigResource {
     Cluster,
     /// A consumer group, which does not have to exist yet (KIP-848).
     Group(GroupId),
+    /// The clients that a quota applies to. Kafka changes quotas with a separate API, AlterClientQuotas (KIP-546).
+    Quota(Box<QuotaEntity>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

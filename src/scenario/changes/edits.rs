@@ -42,7 +42,7 @@ impl Scenario {
         keep! {
             name kind story fixed_by sources seed duration edition profile luck heal_time cluster variants network geography disk
             topics admin admin_commands producers consumers services security clocks chaos spares_single_copies strategy expect rules
-            guide no_effect notes
+            guide no_effect notes releases
         }
         new
     }

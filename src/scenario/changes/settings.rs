@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use toml::de::DeValue;
 
+use crate::config::known::is_listener_key;
 use crate::config::{ConfigError, Hint, Lookup, Owner, Synonym, nearest};
 use crate::scenario::error::{Read, ScenarioError, SourceText};
 use crate::scenario::format::document::{KeyItem, ReadTable, TableEntry};
@@ -77,6 +78,8 @@ pub(in crate::scenario) struct Settings<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum SettingPart {
     Variant,
+    /// The Kafka release of the cluster.
+    Release,
     Config(Owner, String),
     /// A security setting. The fields are the key's prefix (`user` or `certificate`) and the name of the user or certificate
     /// holder.
@@ -114,6 +117,11 @@ impl<'a> Settings<'a> {
     pub(in crate::scenario) fn of_security(&self, word: &'static str, name: &str) -> Vec<Given<'a>> {
         let part = SettingPart::Security(word, name.to_owned());
         self.all.iter().filter(|(whose, _)| *whose == part).map(|(_, given)| given.clone()).collect()
+    }
+
+    /// Returns the settings that select the Kafka release of the cluster.
+    pub(in crate::scenario) fn release(&self) -> Vec<Given<'a>> {
+        self.all.iter().filter(|(part, _)| *part == SettingPart::Release).map(|(_, given)| given.clone()).collect()
     }
 
     /// Returns the last setting for the behavior variant `name`.
@@ -167,6 +175,9 @@ fn part_of<'a>(given: &Given<'a>, named: &[(Owner, Vec<String>); 3]) -> Read<(Se
     if VARIANTS.keys.iter().any(|variant| variant.name == given.key) {
         return Ok((SettingPart::Variant, given.clone()));
     }
+    if given.key == "kafka" {
+        return Ok((SettingPart::Release, given.clone()));
+    }
     for (owner, names) in named {
         let Some(rest) = given.key.strip_prefix(owner.word()).and_then(|rest| rest.strip_prefix('.')) else { continue };
         // Topic names may contain dots, so the longest matching name wins.
@@ -186,7 +197,9 @@ fn part_of<'a>(given: &Given<'a>, named: &[(Owner, Vec<String>); 3]) -> Read<(Se
             None => wrong.help(format!("expected {}.NAME.KEY", owner.word())),
         });
     }
-    if let Lookup::Unknown(hint) = Owner::Broker.lookup(&given.key) {
+    if let Lookup::Unknown(hint) = Owner::Broker.lookup(&given.key)
+        && !is_listener_key(&given.key)
+    {
         return Err(no_such_setting(given, hint));
     }
     Ok((SettingPart::Config(Owner::Broker, String::new()), given.clone()))
@@ -251,7 +264,8 @@ pub(in crate::scenario) fn configure<'a>(
     let mut no_effect: Vec<String> = Vec::new();
     let mut defaults = Vec::new();
     for pair in &given {
-        match owner.lookup(&pair.key) {
+        let is_for_listener = owner == Owner::Broker && is_listener_key(&pair.key);
+        match if is_for_listener { Lookup::Known } else { owner.lookup(&pair.key) } {
             Lookup::Modelled(_) => {
                 owner.check_range(&pair.key, &pair.value).map_err(|why| refused(pair, &why))?;
                 set(&pair.key, &pair.value).map_err(|error| pair.bad_value(error.to_string()))?;

@@ -22,6 +22,8 @@ const DISABLED: KeySpec = may(
 
 const TIMESTAMP: Shape = Shape::Either(&[Shape::Whole(0, i64::MAX), Shape::Shift]);
 
+const RELEASE: KeySpec = may("kafka", Shape::Release, "The Kafka release of the client. Default: the release of the cluster.");
+
 pub(in crate::scenario) const PRODUCER: TableSpec = TableSpec {
     title: "[[producers]]",
     doc: "A producer and the records that it sends.",
@@ -29,6 +31,13 @@ pub(in crate::scenario) const PRODUCER: TableSpec = TableSpec {
         must("id", NAME, "The producer's name."),
         must("topic", Shape::Text, "The topic to write to, or a single partition such as orders-0."),
         may("start", Shape::Time, "The time at which the producer starts. Default: 0s."),
+        may(
+            "count",
+            Shape::Whole(1, COUNT_MAX),
+            "The number of producers to create, which are named p1-1, p1-2 and so on. Each producer sends all records of `send` \
+             and `load`. Default: one producer, named by `id`.",
+        ),
+        RELEASE,
         DISABLED,
         may(
             "first-sequence",
@@ -175,6 +184,7 @@ pub(in crate::scenario) const CONSUMER: TableSpec = TableSpec {
         DISABLED,
         may("start-every", Shape::Time, "With `count`, the delay between starting one consumer and the next. Default: 0s."),
         may("stop", Shape::Time, "The time at which the consumer is closed. Default: never."),
+        RELEASE,
         may("config", Shape::Config(Owner::Consumer), "The Kafka configuration of this consumer."),
         may("processing", Shape::Table(&PROCESSING), "The application's record processing settings."),
         may("do", Shape::Tables(&APPLICATION_COMMAND), "Additional calls that the application makes to the consumer."),

@@ -26,7 +26,18 @@ pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
             "The time to wait before restarting a stopped process. Default: the process is never restarted.",
         ),
         may("rolling-restart", Shape::Truth, "Restarts all servers one at a time, using controlled shutdowns."),
-        may("pause-between", Shape::Time, "The delay between servers in a rolling restart. Default: 0s."),
+        may("rolling-upgrade", Shape::Table(&UPGRADE), "Restarts servers one at a time, each with a newer or older Kafka release."),
+        may("pause-between", Shape::Time, "The delay between servers in a rolling restart or upgrade. Default: 0s."),
+        may(
+            "forget-connections",
+            Shape::Pair(&Shape::Side),
+            "Silently drops all traffic of the open connections between two sets of processes. New connections work.",
+        ),
+        may(
+            "idle-timeout",
+            Shape::Time,
+            "With `forget-connections`, forgets each connection after it has been idle for this long.",
+        ),
         may("restart", Shape::Side, "Restarts these processes if they are down."),
         may("pause", Shape::Side, "Pauses these processes."),
         may("resume-after", Shape::Time, "The time after which the paused processes resume."),
@@ -159,6 +170,16 @@ pub(in crate::scenario) const DISK_FAULT: TableSpec = TableSpec {
             "The number of disk operations that fail. Default: all operations until `heal-after`.",
         ),
         may("stall", Shape::Time, "The extra latency of a stalled disk operation. Default: 500ms."),
+        may("capacity", Shape::Size, "With `fault = \"full\"`, the total size of the files at which the disk is full. Default: 0."),
+    ],
+};
+
+pub(in crate::scenario) const UPGRADE: TableSpec = TableSpec {
+    title: "`rolling-upgrade`",
+    doc: "The release to install, and the servers that get it.",
+    keys: &[
+        must("to", Shape::Release, "The Kafka release that each server restarts with."),
+        may("of", Shape::Side, "The servers, in the order in which they restart. Default: all brokers, then all controllers."),
     ],
 };
 

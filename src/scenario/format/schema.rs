@@ -119,6 +119,11 @@ fn value(shape: Shape) -> Json {
         Shape::Text | Shape::Target => kind("string"),
         Shape::Side => object([("anyOf", Json::List(vec![kind("string"), value(Shape::List(&Shape::Target))]))]),
         Shape::Words(words) => object([("enum", Json::List(words.iter().map(|word| text(word)).collect()))]),
+        Shape::Release => {
+            let series = crate::config::Release::WORDS.join("|").replace('.', r"\.");
+            object([("type", text("string")), ("pattern", text(&format!(r"^({series})(\.[0-9]+)?$")))])
+        }
+        Shape::Size => object([("type", Json::List(vec![text("string"), text("integer")]))]),
         Shape::Whole(low, i64::MAX) => object([("type", text("integer")), ("minimum", Json::Whole(low))]),
         Shape::Whole(low, high) => {
             object([("type", text("integer")), ("minimum", Json::Whole(low)), ("maximum", Json::Whole(high))])

@@ -3,7 +3,7 @@
 
 use toml::de::DeValue;
 
-use crate::config::{Owner, nearest};
+use crate::config::{Owner, Release, nearest};
 use crate::scenario::error::Read;
 use crate::scenario::format::document::KeyItem;
 use crate::scenario::reader::amount;
@@ -12,6 +12,10 @@ use crate::scenario::reader::amount;
 pub(in crate::scenario) enum Shape {
     Text,
     Words(&'static [&'static str]),
+    /// The name of a Kafka release, with or without its patch number.
+    Release,
+    /// A number of bytes, with or without a unit.
+    Size,
     /// An integer within inclusive bounds.
     Whole(i64, i64),
     /// An unsigned 64-bit integer.
@@ -92,6 +96,8 @@ impl Shape {
         match self {
             Self::Text => "a string".to_owned(),
             Self::Words(words) => listed(words),
+            Self::Release => listed(Release::WORDS),
+            Self::Size => amount::SIZE.to_owned(),
             Self::Whole(low, i64::MAX) => format!("an integer of at least {low}"),
             Self::Whole(low, high) => format!("an integer from {low} to {high}"),
             Self::Seed => "an integer such as 0x2A17".to_owned(),
@@ -114,7 +120,10 @@ impl Shape {
     /// `Either` applies.
     pub(in crate::scenario) fn is_type_of(self, value: &DeValue<'_>) -> bool {
         match self {
-            Self::Text | Self::Words(_) | Self::Time | Self::Shift | Self::Target => matches!(value, DeValue::String(_)),
+            Self::Size => matches!(value, DeValue::String(_) | DeValue::Integer(_)),
+            Self::Text | Self::Words(_) | Self::Release | Self::Time | Self::Shift | Self::Target => {
+                matches!(value, DeValue::String(_))
+            }
             Self::Side => matches!(value, DeValue::String(_) | DeValue::Array(_)),
             Self::Whole(..) | Self::Seed => matches!(value, DeValue::Integer(_)),
             Self::Percent | Self::Rate => matches!(value, DeValue::Integer(_) | DeValue::Float(_)),
@@ -133,6 +142,9 @@ impl Shape {
         match self {
             Self::Text | Self::Target | Self::Truth | Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts => Ok(()),
             Self::Words(words) => check_word(item, words),
+            Self::Release if Release::named(item.written()).is_some() => Ok(()),
+            Self::Release => check_word(item, Release::WORDS),
+            Self::Size => amount::size(item).map(|_| ()),
             Self::Whole(low, high) => item.whole(low, high).map(|_| ()),
             Self::Seed => item.seed().map(|_| ()),
             Self::Percent => item.percent().map(|_| ()),

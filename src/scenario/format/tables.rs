@@ -1,8 +1,8 @@
 //! The tables of the scenario format and their keys. The parser rejects any key that is not defined here, and the JSON Schema is
 //! generated from these definitions.
 
-use crate::config::{Owner, Release, Variants};
-use crate::ids::BrokerSet;
+use crate::config::{Owner, Variants};
+use crate::ids::{BrokerId, BrokerSet};
 use crate::scenario::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
 use crate::scenario::format::fault_tables::{CHAOS, CHOICE, DRIFT_MAX, FAULT};
 use crate::scenario::format::region_tables::{LINE, REGION};
@@ -125,8 +125,13 @@ pub(in crate::scenario) const CLUSTER: TableSpec = TableSpec {
         ),
         may(
             "first-broker-id",
-            Shape::Whole(0, 1),
-            "The ID of the first broker. With 0, the brokers are b0, b1 and so on. Default: 1.",
+            Shape::Whole(0, BrokerId::MAX as i64),
+            "The ID of the first broker. With 1001, the brokers are b1001, b1002 and so on. Default: 1.",
+        ),
+        may(
+            "broker-ids",
+            Shape::List(&Shape::Whole(0, BrokerId::MAX as i64)),
+            "The ID of each broker in ascending order, for a cluster whose IDs are not consecutive.",
         ),
         may(
             "spare-brokers",
@@ -148,7 +153,7 @@ pub(in crate::scenario) const CLUSTER: TableSpec = TableSpec {
         may("controller-racks", Shape::List(&Shape::Text), "The rack of each controller. List the voters first."),
         may(
             "kafka",
-            Shape::Words(Release::WORDS),
+            Shape::Release,
             "The Kafka release whose behavior and defaults the cluster follows. Default: the latest release.",
         ),
         may("config", Shape::Config(Owner::Broker), "The Kafka configuration of all servers, including the topic defaults."),
@@ -161,6 +166,7 @@ pub(in crate::scenario) const SERVER: TableSpec = TableSpec {
     keys: &[
         must("id", Shape::Text, "The server's name, such as b4 or k1."),
         may("start", Shape::Time, "The time at which the server first starts. Default: 0s."),
+        may("kafka", Shape::Release, "The Kafka release that the server starts with. Default: the release of the cluster."),
         may(
             "config",
             Shape::Config(Owner::Broker),
@@ -227,7 +233,7 @@ pub(in crate::scenario) const TOPIC: TableSpec = TableSpec {
         may("replication-factor", Shape::Whole(1, BrokerSet::MAX as i64), "The number of replicas of each partition. Default: 1."),
         may(
             "assignment",
-            Shape::List(&Shape::List(&Shape::Whole(0, BrokerSet::MAX as i64))),
+            Shape::List(&Shape::List(&Shape::Whole(0, BrokerId::MAX as i64))),
             "The replica assignment of each partition, with the preferred leader first, such as [[1, 2, 3]].",
         ),
         may("config", Shape::Config(Owner::Topic), "The Kafka configuration of this topic."),

@@ -1,5 +1,6 @@
 //! The data types for scripted faults, their targets and triggers, and random faults.
 
+use crate::config::Release;
 use crate::context::Command;
 use crate::event::{ApiKey, CrashKind, DiskFault, GroupState};
 use crate::files::FileName;
@@ -201,6 +202,25 @@ pub enum FaultAction {
     /// Changes the `group.protocol` of consumers to the other protocol. The change takes effect when a consumer restarts.
     SwitchProtocol {
         targets: Vec<Target>,
+    },
+    /// Like [`FaultAction::RollingRestart`], but each server restarts with another Kafka release.
+    Upgrade {
+        targets: Vec<Target>,
+        between: Duration,
+        release: Release,
+    },
+    /// Silently drops all traffic of existing connections, as a NAT or a load balancer does after it has lost their state. New
+    /// connections work.
+    ForgetConnections {
+        from: Vec<Target>,
+        to: Vec<Target>,
+        /// The time without traffic after which a connection is forgotten, or `None` to forget every open connection once.
+        idle: Option<Duration>,
+    },
+    /// Limits the total size of the files on each target's disk. A write that exceeds the limit fails.
+    DiskCapacity {
+        targets: Vec<Target>,
+        bytes: u64,
     },
 }
 

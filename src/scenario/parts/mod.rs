@@ -9,6 +9,7 @@ pub(super) mod lesson_model;
 pub(super) mod losses;
 pub(super) mod model;
 pub(super) mod promises;
+pub(super) mod releases;
 pub(super) mod security_model;
 pub(super) mod strategy;
 pub(super) mod trigger_match;

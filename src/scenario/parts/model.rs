@@ -16,6 +16,7 @@ use crate::scenario::parts::allowance::Allowance;
 use crate::scenario::parts::fault_model::{Chaos, FaultSpec};
 use crate::scenario::parts::geography::Geography;
 use crate::scenario::parts::guide_model::MomentSpec;
+use crate::scenario::parts::releases::MixedReleases;
 use crate::scenario::parts::security_model::Security;
 use crate::scenario::parts::strategy::SearchStrategy;
 use crate::time::{Duration, Instant};
@@ -51,6 +52,8 @@ pub struct Scenario {
     pub cluster: Cluster,
     /// The switches that select the behavior of older Kafka releases.
     pub variants: Variants,
+    /// The servers that run a different Kafka release than the cluster.
+    pub releases: MixedReleases,
     /// The Kafka functions that have been replaced with custom implementations. A scenario file cannot set this field.
     pub functions: Functions,
     pub network: NetworkSpec,
@@ -169,7 +172,8 @@ pub struct Cluster {
     pub controller_racks: Vec<String>,
     /// The Kafka release whose behavior and defaults apply, or `None` for the latest release.
     pub release: Option<Release>,
-    /// The servers that have individual settings, and the spare brokers. If the broker IDs start at 0, b0 always has an entry.
+    /// The servers that have individual settings, and the spare brokers. Unless the broker IDs are 1, 2 and so on, every
+    /// broker has an entry.
     pub servers: Vec<ServerSpec>,
     /// The configuration of every server that has no individual settings.
     pub config: BrokerConfig,

@@ -35,7 +35,7 @@ impl Scenario {
             duration: self.duration,
             skips_tail: self.strategy.tail == Tail::Skipped,
             never_healed: self.faults.iter().any(|fault| fault.lasts.is_none() && lasts_for_ever(&fault.action)),
-            variants: self.variants,
+            variants: self.weakest_variants(),
             // With acks=all, a record is stored on at least min.insync.replicas disks. The record therefore survives unless at
             // least that many disks are lost.
             copies_unbounded: self.topics.iter().any(|topic| {
@@ -184,6 +184,7 @@ fn lasts_for_ever(action: &FaultAction) -> bool {
         action,
         FaultAction::Pause { .. }
             | FaultAction::Disk { times: None, .. }
+            | FaultAction::DiskCapacity { .. }
             | FaultAction::Cut { .. }
             | FaultAction::Flap { .. }
             | FaultAction::Loss { .. }

@@ -16,6 +16,7 @@ use crate::protocol::{
     IncrementalAlterConfigsRequest, MetadataRequest, MorePartitions, NamedPartition, NewTopic, Reassignment,
     RemoveRaftVoterRequest, Request, UpdateFeaturesRequest,
 };
+use crate::protocol::{QuotaEntity, QuotaName};
 use crate::scenario::changes::settings::{Given, configure};
 use crate::scenario::error::Read;
 use crate::scenario::format::document::{KeyItem, ReadTable};
@@ -145,7 +146,8 @@ pub(in crate::scenario) fn without_effect(commands: &[(Instant, Command)]) -> Ve
         let Command::Ask(Request::IncrementalAlterConfigs(request)) = command else { continue };
         for change in &request.changes {
             let owner = if matches!(change.resource, ConfigResource::Topic(_)) { Owner::Topic } else { Owner::Broker };
-            if matches!(owner.lookup(&change.key), Lookup::Known) && !keys.contains(&change.key) {
+            let is_unenforced = matches!(change.resource, ConfigResource::Quota(_)) && !change.key.ends_with("_byte_rate");
+            if (is_unenforced || matches!(owner.lookup(&change.key), Lookup::Known)) && !keys.contains(&change.key) {
                 keys.push(change.key.clone());
             }
         }
@@ -360,7 +362,7 @@ impl<'a> CommandReader<'_, 'a> {
             let Some((key, value)) = word.split_once('=') else {
                 return Err(self.item.bad(format!("expected KEY=VALUE, but found `{word}`")));
             };
-            self.check_key(owner, key)?;
+            self.check_key(&resource, owner, key)?;
             let is_server = matches!(resource, ConfigResource::Broker(_) | ConfigResource::Cluster);
             let value = if is_server { crate::config::known::storable(owner, key, value) } else { value };
             changes.push(ConfigChange { resource: resource.clone(), key: key.to_owned(), value: Some(value.to_owned()) });
@@ -372,7 +374,7 @@ impl<'a> CommandReader<'_, 'a> {
         let (resource, owner, rest) = self.resource("unset", words)?;
         let mut changes = Vec::new();
         for key in rest {
-            self.check_key(owner, key)?;
+            self.check_key(&resource, owner, key)?;
             changes.push(ConfigChange { resource: resource.clone(), key: (*key).to_owned(), value: None });
         }
         self.alter("unset", changes)
@@ -392,13 +394,20 @@ impl<'a> CommandReader<'_, 'a> {
             ["topic", name, rest @ ..] => Ok((ConfigResource::Topic(topic_name(self.item, name)?), Owner::Topic, rest)),
             ["broker", name, rest @ ..] => Ok((ConfigResource::Broker(self.broker(name)?), Owner::Broker, rest)),
             ["cluster", rest @ ..] => Ok((ConfigResource::Cluster, Owner::Broker, rest)),
+            ["user", user, "client", client, rest @ ..] => Ok((quota(Some(user), Some(client)), Owner::Broker, rest)),
+            ["user", user, rest @ ..] => Ok((quota(Some(user), None), Owner::Broker, rest)),
+            ["client", client, rest @ ..] => Ok((quota(None, Some(client)), Owner::Broker, rest)),
             _ => Err(self.misused(verb)),
         }
     }
 
     /// Returns an error if `key` is not a Kafka configuration key. Values are not validated here, because the cluster rejects
     /// invalid values with an error code.
-    fn check_key(&self, owner: Owner, key: &str) -> Read<()> {
+    fn check_key(&self, resource: &ConfigResource, owner: Owner, key: &str) -> Read<()> {
+        if let ConfigResource::Quota(entity) = resource {
+            let help = "the simulated quotas are producer_byte_rate and consumer_byte_rate";
+            return entity.check(key, 1.0).map_err(|_| self.item.bad(format!("Kafka has no client quota `{key}`")).help(help));
+        }
         if let Lookup::Unknown(_) = owner.lookup(key) {
             // Call `configure` to report the same error and suggestion as for a `config` table.
             let given = Given::within(self.item, key, "");
@@ -421,8 +430,9 @@ impl<'a> CommandReader<'_, 'a> {
     fn broker(&self, text: &str) -> Read<BrokerId> {
         let number = text.strip_prefix('b').unwrap_or(text).parse::<u16>().ok();
         let first = self.cluster.first_broker().0;
-        let number = number.filter(|number| (first..=BrokerSet::MAX).contains(number));
-        let wrong = || self.item.bad(format!("`{text}` is not a broker ID from {first} to {}", BrokerSet::MAX));
+        let last = self.cluster.broker_ids().map(|broker| broker.0).fold(BrokerSet::MAX, u16::max);
+        let number = number.filter(|number| (first..=last).contains(number));
+        let wrong = || self.item.bad(format!("`{text}` is not a broker ID from {first} to {last}"));
         number.map(BrokerId).ok_or_else(wrong)
     }
 
@@ -430,4 +440,14 @@ impl<'a> CommandReader<'_, 'a> {
         let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
         text.parse().map_err(|_| self.item.bad(format!("`{text}` is {} {what}", if is_number { "too large for" } else { "not" })))
     }
+}
+
+/// Returns the resource for the quotas of a user, a client ID or both. The name `<default>` stands for all other names.
+fn quota(user: Option<&str>, client: Option<&str>) -> ConfigResource {
+    let part = |name: Option<&str>| match name {
+        None => QuotaName::Absent,
+        Some("<default>") => QuotaName::Default,
+        Some(name) => QuotaName::Named(name.to_owned()),
+    };
+    ConfigResource::Quota(Box::new(QuotaEntity::new(part(user), part(client))))
 }

@@ -1,5 +1,7 @@
 //! Parses times, percentages, rates and timestamps into integers.
 
+use crate::scenario::error::Read;
+use crate::scenario::format::document::KeyItem;
 use crate::time::{Duration, Timestamp};
 
 /// The supported time units and their lengths in microseconds.
@@ -108,6 +110,23 @@ fn decimal(number: &str, scale: u64) -> Option<u64> {
 
 fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// The description of a size, for error messages.
+pub(in crate::scenario) const SIZE: &str = "a number of bytes, or a size such as \"64KiB\" or \"10MB\"";
+
+/// Parses a number of bytes, or a whole number with a decimal or binary unit.
+pub(in crate::scenario) fn size(item: &KeyItem<'_>) -> Read<u64> {
+    const UNITS: [(&str, u64); 7] =
+        [("B", 1), ("kB", 1_000), ("MB", 1_000_000), ("GB", 1_000_000_000), ("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)];
+    if !item.is_text() {
+        return item.number(0, i64::MAX);
+    }
+    let text = item.text()?;
+    let (number, unit) = text.split_at(text.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(text.len()));
+    let factor = UNITS.iter().find(|(name, _)| name.eq_ignore_ascii_case(unit.trim())).map(|(_, factor)| *factor);
+    let bytes = number.parse::<u64>().ok().zip(factor).and_then(|(number, factor)| number.checked_mul(factor));
+    bytes.ok_or_else(|| item.bad(format!("`{text}` is not a size")).help(format!("expected {SIZE}")))
 }
 
 #[cfg(test)]

@@ -71,7 +71,7 @@ impl ClientNames {
             for table in root.tables(list, spec)? {
                 let item = table.need("id");
                 let id = client_id(&item)?;
-                let names = if list == "consumers" { names_of(&table, &id)? } else { vec![id.clone()] };
+                let names = names_of(&table, &id)?;
                 // If a table defines several clients with `count`, reserve the table's ID too. A fault can use that ID to target
                 // all of those clients.
                 for name in names.iter().chain(names.first().filter(|first| **first != id).map(|_| &id)) {
@@ -87,7 +87,7 @@ impl ClientNames {
                         let group = group_of(&table, settings, &[&id, &name])?;
                         clients.add_consumer(&name, process, Some(&id), group.as_deref());
                     } else {
-                        clients.add_producer(&name, process);
+                        clients.add_producer(&name, process, Some(&id));
                     }
                 }
             }
@@ -116,8 +116,12 @@ impl ClientNames {
     /// Collects the clients of a scenario that has already been parsed.
     pub(in crate::scenario) fn of(scenario: &Scenario) -> Self {
         let mut clients = Self::default();
+        // `ProducerSpec` has no field for the ID of its table. Only a producer whose name ends in `-1` can start such a table.
+        let may_be_counted = scenario.producers.iter().any(|producer| producer.setup.name.ends_with("-1"));
+        let counted = if may_be_counted { counted_producers(&scenario.text) } else { BTreeSet::new() };
         for producer in &scenario.producers {
-            clients.add_producer(&producer.setup.name, producer.setup.process);
+            let table = producer.setup.name.rsplit_once('-').map(|(id, _)| id).filter(|id| counted.contains(*id));
+            clients.add_producer(&producer.setup.name, producer.setup.process, table);
         }
         for consumer in &scenario.consumers {
             let setup = &consumer.setup;
@@ -143,9 +147,12 @@ impl ClientNames {
         self.by_name.add(name.to_owned(), process);
     }
 
-    fn add_producer(&mut self, name: &str, process: ProcessId) {
+    fn add_producer(&mut self, name: &str, process: ProcessId, table: Option<&str>) {
         self.add(name, process);
         self.producers.push(process);
+        if let Some(table) = table.filter(|table| *table != name) {
+            put(&mut self.tables, table, process);
+        }
     }
 
     fn add_service(&mut self, name: &str, process: ProcessId) {
@@ -180,7 +187,7 @@ fn numbered<'a>(root: &ReadTable<'a>) -> Read<Vec<(u16, KeyItem<'a>)>> {
         for table in root.tables(list, spec)? {
             let Some(item) = table.get("number") else { continue };
             let number = item.number(1, COUNT_MAX)?;
-            if list == "consumers" && table.has("count") {
+            if table.has("count") {
                 return Err(item.bad("`number` cannot be combined with `count`"));
             }
             if !taken.insert(number) {
@@ -206,6 +213,31 @@ pub(in crate::scenario) fn names_of(table: &ReadTable<'_>, id: &str) -> Read<Vec
     let Some(item) = table.get("count") else { return Ok(vec![id.to_owned()]) };
     let count: i64 = item.number(1, COUNT_MAX)?;
     Ok((1..=count).map(|number| format!("{id}-{number}")).collect())
+}
+
+/// One of the clients that a table defines.
+pub(in crate::scenario) struct TableMember<'t> {
+    /// The ID of the table.
+    pub id: &'t str,
+    pub name: String,
+    /// The client's zero-based index within the table.
+    pub index: u64,
+    /// The ID of the table, if the table sets `count`.
+    pub crew: Option<String>,
+}
+
+pub(in crate::scenario) fn members_of<'t>(table: &ReadTable<'t>) -> Read<Vec<TableMember<'t>>> {
+    let id = table.need("id").text()?;
+    let crew = table.has("count").then(|| id.to_owned());
+    Ok((0..).zip(names_of(table, id)?).map(|(index, name)| TableMember { id, name, index, crew: crew.clone() }).collect())
+}
+
+/// Returns the IDs of the `[[producers]]` tables that set `count`.
+fn counted_producers(text: &str) -> BTreeSet<String> {
+    let Ok(root) = toml::de::DeTable::parse(text) else { return BTreeSet::new() };
+    let tables = root.get_ref().get("producers").and_then(|list| list.get_ref().as_array()).into_iter().flatten();
+    let counted = tables.map(toml::Spanned::get_ref).filter(|table| table.get("count").is_some());
+    counted.filter_map(|table| Some(table.get("id")?.get_ref().as_str()?.to_owned())).collect()
 }
 
 /// Returns the group ID of a consumer. A `--set` option overrides the `config` table, which in turn overrides the `group` key.

@@ -1,5 +1,7 @@
 //! Parses `[[producers]]`, as well as the producers that consumer applications use to write output records.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 
 use crate::client::application::WriteSetup;
@@ -19,47 +21,81 @@ use crate::scenario::format::client_tables::{
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::tables::PARTITIONS_MAX;
 use crate::scenario::parts::model::{Load, ProducerSpec};
+use crate::scenario::parts::releases::MixedReleases;
 use crate::scenario::reader::amount;
 use crate::scenario::reader::applications::WRITING;
-use crate::scenario::reader::client_names::number_of;
+use crate::scenario::reader::client_names::{TableMember, members_of, number_of};
+use crate::scenario::reader::releases::release;
 use crate::scenario::reader::scope::NamesInScope;
 use crate::time::{Instant, Timestamp};
 
 const SETTABLE: Settable =
-    Settable { word: "producer", spec: &PRODUCER, own: &["start", "user"], within: Some("load"), kafkas: &[] };
+    Settable { word: "producer", spec: &PRODUCER, own: &["start", "user", "kafka"], within: Some("load"), kafkas: &[] };
 
 /// The shared state for parsing all clients.
 pub(in crate::scenario) struct Clients<'r, 'a> {
     pub root: &'r ReadTable<'a>,
     pub profile: Profile,
     pub release: Option<Release>,
+    pub mixed: &'r MixedReleases,
     pub edition: u32,
     pub variants: Variants,
     pub settings: &'r Settings<'a>,
     pub no_effect: &'r mut Vec<String>,
 }
 
-impl Clients<'_, '_> {
-    /// Returns the default configuration values that differ between the cluster's Kafka release and the latest release. Clients use
-    /// the same release as their cluster.
-    pub(in crate::scenario) fn defaults(&self, owner: Owner) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
+impl<'a> Clients<'_, 'a> {
+    /// Returns the default configuration values that differ between a client's Kafka release and the latest release. A client
+    /// without a `kafka` key uses the release of its cluster.
+    pub(in crate::scenario) fn defaults(
+        &self,
+        owner: Owner,
+        own: Option<Release>,
+    ) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
         let profile = self.profile;
-        self.release.into_iter().flat_map(move |release| release.defaults(owner, profile))
+        own.or(self.release).into_iter().flat_map(move |release| release.defaults(owner, profile))
+    }
+
+    /// Returns the behavior of a client that has the release `own`, or the release of its cluster.
+    pub(in crate::scenario) fn variants_of(&self, own: Option<Release>) -> Variants {
+        own.map_or(self.variants, |release| self.mixed.variants(release, self.variants))
+    }
+
+    /// Returns the settings for one of the clients that a table defines. The client's own settings come last, so that they override
+    /// the settings for the entire table.
+    pub(in crate::scenario) fn settings_of(&self, owner: Owner, member: &TableMember<'_>) -> Vec<Given<'a>> {
+        let mut settings = self.settings.of(owner, member.id);
+        if member.crew.is_some() {
+            settings.extend(self.settings.of(owner, &member.name));
+        }
+        settings
     }
 
     pub(in crate::scenario) fn producers(&mut self, scope: &NamesInScope) -> Read<Vec<ProducerSpec>> {
-        let tables = self.root.tables("producers", &PRODUCER)?;
-        tables.iter().map(|table| self.producer(table, scope)).collect()
+        let mut all = Vec::new();
+        for table in self.root.tables("producers", &PRODUCER)? {
+            for member in members_of(&table)? {
+                all.push(self.producer(&table, scope, &member)?);
+            }
+            table.close();
+        }
+        Ok(all)
     }
 
-    fn producer(&mut self, table: &ReadTable<'_>, scope: &NamesInScope) -> Read<ProducerSpec> {
-        let name = table.need("id").text()?.to_owned();
+    fn producer(&mut self, table: &ReadTable<'_>, scope: &NamesInScope, member: &TableMember<'_>) -> Read<ProducerSpec> {
+        let name = member.name.clone();
         let named = scope.process_named(&name).expect("the scope contains every client");
         // The client's process ID is already known. The `number` key is read again only so that `ReadTable::close` treats it as
         // used.
         let process = number_of(table)?.unwrap_or(named);
-        let SortedSettings { own, within: of_load, kafkas } = SETTABLE.sort(self.settings.of(Owner::Producer, &name))?;
-        let mut config = self.producer_config(Some(table), &format!("producer.{name}"), kafkas)?;
+        let SortedSettings { own, within: of_load, kafkas } = SETTABLE.sort(self.settings_of(Owner::Producer, member))?;
+        let over = TableOverlay::new(&PRODUCER, Some(table), "", &own)?;
+        let own_release = over.get("kafka", release)?;
+        let mut config = self.producer_config(Some(table), &format!("producer.{name}"), kafkas, own_release)?;
+        // Producers that share a transactional ID would fence each other.
+        if let (Some(id), Some(_)) = (&config.transactional_id, &member.crew) {
+            config.transactional_id = Some(Arc::new(format!("{id}-{}", member.index + 1)));
+        }
         config.first_sequence = first_sequence(table, &config)?;
         // The `security` module parses the `user` key. The key is read here only so that `ReadTable::close` sees it as used.
         table.get("user");
@@ -86,11 +122,10 @@ impl Clients<'_, '_> {
         let transactions = transactions.or_else(|| calls.is_empty().then(TransactionPlan::default));
         let transactions = transactions.filter(|_| config.transactional_id.is_some());
         let load = load(table.get("load").as_ref(), &of_load, scope)?;
-        let start = TableOverlay::new(&PRODUCER, Some(table), "", &own)?.or("start", Instant::ZERO, |item| scope.moment(item))?;
+        let start = over.or("start", Instant::ZERO, |item| scope.moment(item))?;
         let is_disabled = table.or("disabled", false, KeyItem::truth)?;
-        table.close();
-        let bootstrap = scope.bootstrap.clone();
-        let setup = ProducerSetup { process, name, bootstrap, config, topic, partition, transactions, variants: self.variants };
+        let (bootstrap, variants) = (scope.bootstrap.clone(), self.variants_of(own_release));
+        let setup = ProducerSetup { process, name, bootstrap, config, topic, partition, transactions, variants };
         let mut producer = ProducerSpec { setup, start, sends, calls, load };
         if is_disabled {
             producer.disable(scope.end);
@@ -105,7 +140,7 @@ impl Clients<'_, '_> {
         table: Option<&ReadTable<'_>>,
         settings: Vec<Given<'_>>,
         scope: &NamesInScope,
-        consumer: &str,
+        (consumer, own_release): (&str, Option<Release>),
     ) -> Read<Option<WriteSetup>> {
         if table.is_none() && settings.is_empty() {
             return Ok(None);
@@ -129,14 +164,20 @@ impl Clients<'_, '_> {
             return Err(wrong.help(format!("also set `{WRITING}topic`")));
         };
         let of_producer = of_producer.into_iter().map(|given| given.named(&inner(&given))).collect();
-        let config = self.producer_config(table, &format!("consumer.{consumer}.processing.writes"), of_producer)?;
+        let config = self.producer_config(table, &format!("consumer.{consumer}.processing.writes"), of_producer, own_release)?;
         Ok(Some(WriteSetup { topic, partition, above, config }))
     }
 
     /// Parses a producer's configuration. `path` identifies the producer in warnings.
-    fn producer_config(&mut self, table: Option<&ReadTable<'_>>, path: &str, settings: Vec<Given<'_>>) -> Read<ProducerConfig> {
+    fn producer_config(
+        &mut self,
+        table: Option<&ReadTable<'_>>,
+        path: &str,
+        settings: Vec<Given<'_>>,
+        own_release: Option<Release>,
+    ) -> Read<ProducerConfig> {
         let mut config = ProducerConfig::of(self.profile);
-        for (key, value) in self.defaults(Owner::Producer) {
+        for (key, value) in self.defaults(Owner::Producer, own_release) {
             config.set(key, value).expect("a test verifies that every release default is valid");
         }
         // Scenario files that use edition 1 of the format predate support for idempotent producers, so idempotence is disabled for
@@ -148,7 +189,7 @@ impl Clients<'_, '_> {
         // (`KafkaProducer.configureDeliveryTimeout`).
         let is_set = configured.has("delivery.timeout.ms");
         config.settle(is_set).map_err(|error| configured.refuse(table, &error))?;
-        let is_lenient = self.release.is_some_and(|release| release.major < 4);
+        let is_lenient = own_release.or(self.release).is_some_and(|release| release.major < 4);
         // Before Kafka 3.0, the default is acks=1, but explicitly enabling idempotence changes it to acks=all.
         if is_lenient && config.enable_idempotence && !configured.has("acks") {
             config.acks = Acks::All;

@@ -3,12 +3,14 @@
 use crate::config::{BrokerConfig, ConfigError, Owner, Profile, Release, Synonym, TopicConfig, Variants};
 use crate::event::counted;
 use crate::ids::{BrokerId, BrokerSet, ProcessId};
+use crate::scenario::changes::overlay::TableOverlay;
 use crate::scenario::changes::settings::{Settings, configure};
 use crate::scenario::error::Read;
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::tables::{CLUSTER, SERVER, VARIANTS};
 use crate::scenario::parts::model::{Cluster, ServerSpec};
 use crate::scenario::reader::consumers::CONSUMER_PROTOCOL;
+use crate::scenario::reader::releases::release;
 use crate::scenario::reader::scope::NamesInScope;
 use crate::time::Instant;
 
@@ -17,20 +19,25 @@ const TESTED: &str = "a test verifies that every release default is valid";
 /// The start time of a spare broker, which only a fault can start.
 const NEVER: Instant = Instant(u64::MAX);
 
-/// The broker IDs start at 0 if this broker has an entry in [`Cluster::servers`]. `Cluster` has no field for the first ID, because
-/// a new field would break code that constructs a `Cluster`.
-const BROKER_0: ProcessId = ProcessId::Broker(BrokerId(0));
-
 impl Cluster {
-    /// Returns the ID of the first broker, which is 0 or 1 (`first-broker-id`).
+    /// Returns the lowest broker ID.
     #[must_use]
     pub fn first_broker(&self) -> BrokerId {
-        if self.spec_of(BROKER_0).is_some() { BrokerId(0) } else { BrokerId(1) }
+        self.broker_ids().next().unwrap_or(BrokerId(1))
     }
 
     /// Returns the IDs of all brokers in ascending order. Spare brokers are included and come last.
     pub fn broker_ids(&self) -> impl Iterator<Item = BrokerId> + use<> {
-        (self.first_broker().0..).take(usize::from(self.brokers)).map(BrokerId)
+        // Unless the IDs are 1, 2 and so on, every broker has an entry in `servers`. `Cluster` has no field for the IDs, because a
+        // new field would break code that constructs a `Cluster`.
+        let listed = self.servers.iter().filter_map(|spec| if let ProcessId::Broker(id) = spec.process { Some(id) } else { None });
+        let mut ids: Vec<BrokerId> = listed.collect();
+        ids.sort_unstable();
+        if ids.len() != usize::from(self.brokers) {
+            let first = if ids.first() == Some(&BrokerId(0)) { 0 } else { 1 };
+            ids = (first..).take(usize::from(self.brokers)).map(BrokerId).collect();
+        }
+        ids.into_iter()
     }
 
     /// Returns the IDs of the brokers that are not spare brokers, in ascending order.
@@ -71,11 +78,11 @@ impl Cluster {
     #[must_use]
     pub fn rack_of(&self, server: ProcessId) -> Option<&str> {
         let (racks, index) = match server {
-            ProcessId::Broker(BrokerId(number)) => (&self.racks, number.checked_sub(self.first_broker().0)?),
-            ProcessId::Controller(number) => (&self.controller_racks, number.checked_sub(1)?),
+            ProcessId::Broker(broker) => (&self.racks, self.broker_ids().position(|other| other == broker)?),
+            ProcessId::Controller(number) => (&self.controller_racks, usize::from(number.checked_sub(1)?)),
             ProcessId::World | ProcessId::Client(_) => return None,
         };
-        racks.get(usize::from(index)).map(String::as_str)
+        racks.get(index).map(String::as_str)
     }
 
     /// Returns the names of all racks, sorted and without duplicates.
@@ -107,7 +114,6 @@ pub(in crate::scenario) fn cluster(
 ) -> Read<(Cluster, Vec<String>)> {
     let table = root.need("cluster").table(&CLUSTER)?;
     let brokers: u16 = table.need("brokers").number(1, i64::from(BrokerSet::MAX))?;
-    let first: u16 = table.or("first-broker-id", 1, |item| item.number(0, 1))?;
     let voters: u16 = table.or("controllers", 1, |item| item.number(1, i64::from(u16::MAX)))?;
     let standbys: u16 = table.or("standby-controllers", 0, |item| item.number(0, i64::from(u16::MAX)))?;
     let is_combined = table.or("combined", false, KeyItem::truth)?;
@@ -117,7 +123,7 @@ pub(in crate::scenario) fn cluster(
     }
     // Voters in combined mode are brokers, so they use the brokers' racks.
     let alone = standbys + if is_combined { 0 } else { voters };
-    let release = table.or("kafka", None, |item| Ok(Release::named(item.written())))?;
+    let release = TableOverlay::new(&CLUSTER, Some(&table), "", &settings.release())?.get("kafka", release)?;
     // Kafka differs: the simulator disables `auto.create.topics.enable` by default. The scenario parser can then reject a
     // misspelled topic name, which the brokers would otherwise create as a new topic.
     let mut config = BrokerConfig { auto_create_topics: false, ..BrokerConfig::of(profile) };
@@ -137,9 +143,11 @@ pub(in crate::scenario) fn cluster(
     config.first_producer_epoch = table.or("first-producer-epoch", 0, |item| item.number(0, i64::from(i16::MAX - 1)))?;
     let spares: u16 = table.or("spare-brokers", 0, |item| item.number(0, i64::from(BrokerSet::MAX - brokers)))?;
     let brokers = brokers + spares;
-    let spec = |process, start| ServerSpec { process, start, config: config.clone() };
-    let spare = |number| spec(ProcessId::Broker(BrokerId(number)), NEVER);
-    let broker_0 = (first == 0).then(|| spec(BROKER_0, Instant::ZERO));
+    let ids = broker_ids(&table, brokers)?;
+    let has_default_ids = ids.iter().map(|id| id.0).eq(1..=brokers);
+    let starts = (0..brokers).map(|index| if index < brokers - spares { Instant::ZERO } else { NEVER });
+    let listed = ids.into_iter().zip(starts).filter(|(_, start)| *start == NEVER || !has_default_ids);
+    let servers = listed.map(|(id, start)| ServerSpec { process: ProcessId::Broker(id), start, config: config.clone() }).collect();
     let cluster = Cluster {
         brokers,
         voters,
@@ -148,12 +156,39 @@ pub(in crate::scenario) fn cluster(
         racks: racks(&table, "racks", brokers, "broker")?,
         controller_racks: racks(&table, "controller-racks", alone, "controller")?,
         release,
-        servers: broker_0.into_iter().chain((first + brokers - spares..first + brokers).map(spare)).collect(),
+        servers,
         config,
         topic_defaults,
     };
     table.close();
     Ok((cluster, configured.no_effect))
+}
+
+/// Parses `broker-ids` or `first-broker-id`. `count` includes the spare brokers.
+fn broker_ids(table: &ReadTable<'_>, count: u16) -> Read<Vec<BrokerId>> {
+    let id = |item: &KeyItem<'_>| item.number(0, i64::from(BrokerId::MAX));
+    let (item, ids): (_, Vec<u16>) = match (table.get("first-broker-id"), table.get("broker-ids")) {
+        (None, None) => return Ok((1..=count).map(BrokerId).collect()),
+        (Some(_), Some(item)) => return Err(item.bad("`first-broker-id` and `broker-ids` are mutually exclusive")),
+        (Some(item), None) => (item.clone(), (id(&item)?..).take(usize::from(count)).collect()),
+        (None, Some(item)) => (item.clone(), item.items()?.iter().map(id).collect::<Read<_>>()?),
+    };
+    if ids.len() != usize::from(count) {
+        let wrong = format!("`broker-ids` has {}, but the cluster has {}", counted(ids.len(), "ID"), counted(count, "broker"));
+        return Err(item.bad(wrong).help("list exactly one ID for each broker, including spare brokers"));
+    }
+    if !ids.is_sorted_by(|one, next| one < next) {
+        return Err(item.bad("the broker IDs must be distinct and in ascending order"));
+    }
+    let ids: Vec<BrokerId> = ids.into_iter().map(BrokerId).collect();
+    match (ids.first(), ids.last()) {
+        (Some(lowest), Some(highest)) if !BrokerSet::can_span(*lowest, *highest) => {
+            let (window, most) = (BrokerSet::WINDOW, BrokerId::MAX);
+            let wrong = item.bad(format!("the broker IDs from {} to {} cannot be simulated", lowest.0, highest.0));
+            Err(wrong.help(format!("the IDs must be at most {most}, and they must lie within {window} consecutive numbers")))
+        }
+        _ => Ok(ids),
+    }
 }
 
 fn racks(table: &ReadTable<'_>, key: &str, count: u16, what: &str) -> Read<Vec<String>> {
@@ -192,8 +227,9 @@ pub(in crate::scenario) fn servers(
         if servers.iter().any(|server| server.process == process) {
             return Err(item.bad(format!("`{}` is listed twice", item.written())));
         }
-        if !table.has("start") && !table.has("config") {
-            return Err(table.bad("a [[servers]] entry requires `start`, `config` or both"));
+        // The `releases` module parses the `kafka` key.
+        if table.get("kafka").is_none() && !table.has("start") && !table.has("config") {
+            return Err(table.bad("a [[servers]] entry requires `start`, `config` or `kafka`"));
         }
         let spare = cluster.spec_of(process).filter(|spec| spec.start == NEVER);
         if let Some(item) = table.get("start").filter(|_| spare.is_some()) {

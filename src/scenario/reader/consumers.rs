@@ -12,15 +12,16 @@ use crate::scenario::format::client_tables::CONSUMER;
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::parts::model::ConsumerSpec;
 use crate::scenario::reader::applications::{application, commands, default_promise, seek_to};
-use crate::scenario::reader::client_names::{names_of, number_of};
+use crate::scenario::reader::client_names::{TableMember, members_of, number_of};
 use crate::scenario::reader::clients::Clients;
+use crate::scenario::reader::releases::release;
 use crate::scenario::reader::scope::NamesInScope;
 use crate::time::{Duration, Instant};
 
 const SETTABLE: Settable = Settable {
     word: "consumer",
     spec: &CONSUMER,
-    own: &["start", "start-every", "stop", "from", "user"],
+    own: &["start", "start-every", "stop", "from", "user", "kafka"],
     within: Some("processing"),
     kafkas: &[("group", "group.id"), ("instance", "group.instance.id")],
 };
@@ -32,10 +33,8 @@ impl Clients<'_, '_> {
     pub(in crate::scenario) fn consumers(&mut self, scope: &NamesInScope) -> Read<Vec<ConsumerSpec>> {
         let mut all = Vec::new();
         for table in self.root.tables("consumers", &CONSUMER)? {
-            let id = table.need("id").text()?.to_owned();
-            let crew = table.has("count").then(|| id.clone());
-            for (index, name) in (0..).zip(names_of(&table, &id)?) {
-                all.push(self.consumer(&table, scope, &TableMember { id: &id, name, index, crew: crew.clone() })?);
+            for member in members_of(&table)? {
+                all.push(self.consumer(&table, scope, &member)?);
             }
             table.close();
         }
@@ -48,14 +47,13 @@ impl Clients<'_, '_> {
         // The client's process ID is already known. The `number` key is read again only so that `ReadTable::close` treats it as
         // used.
         let process = number_of(table)?.unwrap_or(named);
-        let mut settings = self.settings.of(Owner::Consumer, member.id);
-        if member.crew.is_some() {
-            // A consumer's own settings are applied last, so that they override the settings for the entire table.
-            settings.extend(self.settings.of(Owner::Consumer, &name));
-        }
-        let SortedSettings { own, within: of_application, kafkas } = SETTABLE.sort(settings)?;
-        let (mut config, says_auto_commit) = self.consumer_config(table, member, kafkas)?;
-        let writes = |table: Option<&ReadTable<'_>>, settings: Vec<Given<'_>>| self.writes(table, settings, scope, &member.name);
+        let SortedSettings { own, within: of_application, kafkas } = SETTABLE.sort(self.settings_of(Owner::Consumer, member))?;
+        let over = TableOverlay::new(&CONSUMER, Some(table), "", &own)?;
+        let own_release = over.get("kafka", release)?;
+        let (mut config, says_auto_commit) = self.consumer_config(table, member, kafkas, own_release)?;
+        let writes = |table: Option<&ReadTable<'_>>, settings: Vec<Given<'_>>| {
+            self.writes(table, settings, scope, (&member.name, own_release))
+        };
         let (application, promise) = application(&member.name, table, &of_application, &mut config, says_auto_commit, writes)?;
         // The `security` module parses the `user` key. The key is read here only so that `ReadTable::close` sees it as used.
         table.get("user");
@@ -66,7 +64,6 @@ impl Clients<'_, '_> {
             let wrong = item.bad(format!("`{}` requires a consumer group", item.key));
             return Err(wrong.help("set `group`, or list partitions in `assign`"));
         }
-        let over = TableOverlay::new(&CONSUMER, Some(table), "", &own)?;
         let start = over.or("start", Instant::ZERO, |item| scope.moment(item))?;
         let each = over.or("start-every", Duration::ZERO, time)?;
         let start = start.plus(Duration(each.0.saturating_mul(member.index)));
@@ -91,7 +88,7 @@ impl Clients<'_, '_> {
             subscribe: reads.topics,
             pattern: reads.pattern,
             application,
-            variants: self.variants,
+            variants: self.variants_of(own_release),
         };
         let mut consumer = ConsumerSpec { setup, start, commands, crew: member.crew.clone(), promise };
         if table.or("disabled", false, KeyItem::truth)? {
@@ -106,9 +103,10 @@ impl Clients<'_, '_> {
         table: &ReadTable<'_>,
         member: &TableMember<'_>,
         settings: Vec<Given<'_>>,
+        own_release: Option<Release>,
     ) -> Read<(ConsumerConfig, bool)> {
         let mut config = ConsumerConfig::of(self.profile);
-        for (key, value) in self.defaults(Owner::Consumer) {
+        for (key, value) in self.defaults(Owner::Consumer, own_release) {
             config.set(key, value).expect("a test verifies that every release default is valid");
         }
         for (word, key) in [("group", "group.id"), ("instance", "group.instance.id")] {
@@ -123,7 +121,10 @@ impl Clients<'_, '_> {
         let name = &member.name;
         self.no_effect.extend(configured.no_effect.iter().map(|key| format!("consumer.{name}.{key}")));
         if let Some(given) = configured.given.iter().rev().find(|given| given.key == "group.protocol") {
-            let is_old = self.release.is_some_and(|release| Release::named(CONSUMER_PROTOCOL).is_some_and(|first| release < first));
+            let is_old = own_release
+                .into_iter()
+                .chain(self.release)
+                .any(|release| Release::named(CONSUMER_PROTOCOL).is_some_and(|first| release < first));
             if is_old && config.group_protocol == GroupProtocol::Consumer {
                 let wrong = given.bad_value("this Kafka release does not support the consumer rebalance protocol");
                 return Err(wrong.help(format!("KIP-848 requires kafka = \"{CONSUMER_PROTOCOL}\" or later")));
@@ -152,17 +153,6 @@ impl Clients<'_, '_> {
             }
         }
     }
-}
-
-/// A single consumer defined by a `[[consumers]]` table.
-struct TableMember<'n> {
-    /// The ID of the table.
-    id: &'n str,
-    name: String,
-    /// The zero-based index of the consumer within the table.
-    index: u64,
-    /// The ID of the table, if the table uses `count` to define several consumers.
-    crew: Option<String>,
 }
 
 /// A consumer's initial assignment or subscription.

@@ -8,6 +8,7 @@ use crate::scenario::error::Read;
 use crate::scenario::format::document::KeyItem;
 use crate::scenario::format::fault_tables::{DISK_FAULT, LOSE_FILE, TIMES_MAX};
 use crate::scenario::parts::fault_model::{FaultAction, FileKind, FileSpec};
+use crate::scenario::reader::amount;
 use crate::scenario::reader::scope::NamesInScope;
 use crate::scenario::reader::target::{AllowedTargets, side, side_text, target};
 use crate::time::Duration;
@@ -66,7 +67,15 @@ pub(in crate::scenario) fn disk(item: &KeyItem<'_>, scope: &NamesInScope) -> Rea
         return Err(item.bad(format!("`stall` requires `fault = \"stalls\"`, not \"{}\"", word.written())));
     }
     let times = table.get("times").map(|item| item.number(1, TIMES_MAX)).transpose()?;
+    let capacity = table.get("capacity");
     table.close();
+    if let Some(item) = capacity {
+        if fault != DiskFault::Full || file.is_some() || times.is_some() {
+            return Err(item.bad("`capacity` requires `fault = \"full\"`, and cannot be combined with `file` or `times`"));
+        }
+        let bytes = amount::size(&item)?;
+        return Ok((FaultAction::DiskCapacity { targets, bytes }, format!("disk of {}: full at {bytes} bytes", side_text(&of)?)));
+    }
     let on = named.map(|item| format!(" on {}", item.written())).unwrap_or_default();
     let often = match times {
         None => String::new(),

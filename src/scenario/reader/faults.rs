@@ -16,14 +16,15 @@ use crate::scenario::parts::fault_model::{FaultAction, FaultSpec, Role, Target, 
 use crate::scenario::reader::admin::command;
 use crate::scenario::reader::answers::answer;
 use crate::scenario::reader::disk_faults::{disk, lose_file};
-use crate::scenario::reader::links::{cut, delay, share};
+use crate::scenario::reader::links::{cut, delay, forget_connections, share};
+use crate::scenario::reader::releases::rolling_upgrade;
 use crate::scenario::reader::scope::NamesInScope;
 use crate::scenario::reader::target::{AllowedTargets, side, side_text, target};
 use crate::scenario::reader::trigger::trigger;
 use crate::time::{Duration, Instant};
 
 /// Lists each fault action and how it ends.
-const ACTIONS: [(&str, Ending); 22] = [
+const ACTIONS: [(&str, Ending); 24] = [
     ("crash", Ending::Restart),
     ("power-off", Ending::Restart),
     ("replace-disk", Ending::Restart),
@@ -46,11 +47,22 @@ const ACTIONS: [(&str, Ending); 22] = [
     ("token-outage", Ending::Heal),
     ("admin", Ending::None),
     ("switch-protocol", Ending::None),
+    ("rolling-upgrade", Ending::None),
+    ("forget-connections", Ending::None),
 ];
 
 /// The actions that random faults never take.
-const UNBOUNDED: [&str; 7] =
-    ["rolling-restart", "restart", "response", "lose-file", "change-password", "renew-certificate", "token-outage"];
+const UNBOUNDED: [&str; 9] = [
+    "rolling-restart",
+    "restart",
+    "response",
+    "lose-file",
+    "change-password",
+    "renew-certificate",
+    "token-outage",
+    "rolling-upgrade",
+    "forget-connections",
+];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Ending {
@@ -107,9 +119,15 @@ fn read_fault(table: &ReadTable<'_>, scope: &NamesInScope, line: u32) -> Read<Fa
     if let Some(item) = flap.as_ref().filter(|_| action_item.key != "cut") {
         return Err(item.bad(format!("`flap-every` applies only to `cut`, not to `{}`", action_item.key)));
     }
+    let idle = table.get("idle-timeout");
+    if let Some(item) = idle.as_ref().filter(|_| action_item.key != "forget-connections") {
+        return Err(item.bad(format!("`idle-timeout` applies only to `forget-connections`, not to `{}`", action_item.key)));
+    }
+    let ending = if idle.is_some() { Ending::Heal } else { ending };
     let between = pause_between(table, &action_item)?;
     let (action, what) = match action_item.key {
         "cut" => cut(&action_item, is_one_way, flap.as_ref(), scope)?,
+        "forget-connections" => forget_connections(&action_item, idle.as_ref(), scope)?,
         _ => read_action(&action_item, between, scope)?,
     };
     let when = bounded(table, when, &action_item, &action)?;
@@ -168,6 +186,9 @@ fn bounded(table: &ReadTable<'_>, when: When, action_item: &KeyItem<'_>, action:
         let wrong = item.bad(format!("`bounded` cannot be used with `{}`", action_item.key));
         return Err(wrong.help(format!("the actions that can be bounded are {}", valid.join(", "))));
     }
+    if matches!(action, FaultAction::DiskCapacity { .. }) {
+        return Err(item.bad("`bounded` cannot be used with `capacity`"));
+    }
     // The limits are evaluated for one server at a time, so they say nothing about several servers that fail together.
     let is_client = |target: &Target| matches!(target, Target::Process(ProcessId::Client(_)) | Target::Role(Role::Clients(_)));
     let is_one = matches!(action.victims(), [Target::Process(_)])
@@ -180,8 +201,9 @@ fn bounded(table: &ReadTable<'_>, when: When, action_item: &KeyItem<'_>, action:
 
 fn pause_between(table: &ReadTable<'_>, action: &KeyItem<'_>) -> Read<Duration> {
     match table.get("pause-between") {
-        Some(item) if action.key != "rolling-restart" => {
-            Err(item.bad(format!("`pause-between` applies only to `rolling-restart`, not to `{}`", action.key)))
+        Some(item) if !["rolling-restart", "rolling-upgrade"].contains(&action.key) => {
+            Err(item
+                .bad(format!("`pause-between` applies only to `rolling-restart` and `rolling-upgrade`, not to `{}`", action.key)))
         }
         Some(item) => item.time(),
         None => Ok(Duration::ZERO),
@@ -213,6 +235,7 @@ fn read_action(item: &KeyItem<'_>, between: Duration, scope: &NamesInScope) -> R
         "replace-disk" => (crash(CrashKind::DiskReplaced, AllowedTargets::Server)?, named("replace the disk of")?),
         "shutdown" => (FaultAction::ShutDown { targets: several(AllowedTargets::Closable)? }, named("shut down")?),
         "rolling-restart" => rolling_restart(item, between, scope)?,
+        "rolling-upgrade" => rolling_upgrade(item, between, scope)?,
         "restart" => (FaultAction::Restart { targets: several(AllowedTargets::Down)? }, named("restart")?),
         "pause" => (FaultAction::Pause { targets: several(AllowedTargets::Any)? }, named("pause")?),
         "loss" | "duplicate" => share(item, scope)?,
@@ -320,7 +343,10 @@ fn misplaced(item: &KeyItem<'_>, action: &KeyItem<'_>, ending: Ending) -> Scenar
     let wrong = item.bad(format!("`{}` cannot be used with `{}`", item.key, action.key));
     match ending.key() {
         Some(key) => wrong.help(format!("to end a `{}` fault, use `{key}`", action.key)),
-        None if action.key == "rolling-restart" => wrong.help("a rolling restart ends when every server has restarted"),
+        None if action.key == "forget-connections" => {
+            wrong.help("without `idle-timeout`, the fault forgets the open connections once")
+        }
+        None if action.key.starts_with("rolling-") => wrong.help("a rolling restart ends when every server has restarted"),
         None => wrong.help(format!("`{}` has no duration", action.key)),
     }
 }

@@ -32,6 +32,20 @@ fn sides(whole: &KeyItem<'_>, from: &KeyItem<'_>, to: &KeyItem<'_>, scope: &Name
     }
 }
 
+/// Parses a `forget-connections` fault and its `idle-timeout`.
+pub(in crate::scenario) fn forget_connections(
+    item: &KeyItem<'_>,
+    idle: Option<&KeyItem<'_>>,
+    scope: &NamesInScope,
+) -> Read<(FaultAction, String)> {
+    let items = item.items()?;
+    let [from, to] = &items[..] else { return Err(item.bad("`forget-connections` must be a list of two sides")) };
+    let Sides { from, to, from_text, to_text } = sides(item, from, to, scope)?;
+    let when = idle.map(|idle| format!(" after {} without traffic", idle.written())).unwrap_or_default();
+    let idle = idle.map(KeyItem::time).transpose()?;
+    Ok((FaultAction::ForgetConnections { from, to, idle }, format!("forget the connections {from_text} | {to_text}{when}")))
+}
+
 /// Parses a `cut` fault, which is a network partition. If the partition is intermittent, `flap` is the duration of each outage.
 pub(in crate::scenario) fn cut(
     item: &KeyItem<'_>,

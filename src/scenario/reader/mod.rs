@@ -25,6 +25,7 @@ pub(super) mod pins;
 pub(super) mod places;
 pub(super) mod read;
 pub(super) mod regions;
+pub(super) mod releases;
 pub(super) mod scope;
 pub(super) mod security;
 pub(super) mod services;

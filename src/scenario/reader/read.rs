@@ -34,6 +34,7 @@ use crate::scenario::reader::lesson::lesson;
 use crate::scenario::reader::pair::ScenarioFile;
 use crate::scenario::reader::pins::choices;
 use crate::scenario::reader::regions::{geography, set_client_racks, set_racks};
+use crate::scenario::reader::releases::releases;
 use crate::scenario::reader::scope::{NamesInScope, all_topics};
 use crate::scenario::reader::security::{security, users};
 use crate::scenario::reader::services::services;
@@ -276,7 +277,9 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>) -> Read<Scenario> {
     cluster.servers = servers(root, &cluster, &scope, &mut no_effect)?;
     let variants = variants(root, cluster.release, settings)?;
     let edition = root.or("edition", 1, |item| item.number(1, EDITION_MAX))?;
-    let mut reader = Clients { root, profile, release: cluster.release, edition, variants, settings, no_effect: &mut no_effect };
+    let releases = releases(root, &scope, settings)?;
+    let (release, mixed) = (cluster.release, &releases);
+    let mut reader = Clients { root, profile, release, mixed, edition, variants, settings, no_effect: &mut no_effect };
     let producers = reader.producers(&scope)?;
     let mut consumers = reader.consumers(&scope)?;
     set_client_racks(&mut consumers, &scope.geography);
@@ -296,6 +299,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>) -> Read<Scenario> {
         luck: root.or("randomness", Luck::Seeded, luck)?,
         heal_time: root.or("heal-time", heal_time(profile), KeyItem::time)?,
         variants,
+        releases,
         functions: Functions::default(),
         cluster,
         network: network(root, &scope)?,

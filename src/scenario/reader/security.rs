@@ -255,7 +255,7 @@ fn users_of_clients(root: &ReadTable<'_>, scope: &NamesInScope, settings: &Setti
     for (list, spec, owner) in lists.into_iter().filter(|_| is_needed) {
         for table in root.tables(list, spec)? {
             let id = table.need("id").text()?;
-            for name in if list == "consumers" { names_of(&table, id)? } else { vec![id.to_owned()] } {
+            for name in if list == "services" { vec![id.to_owned()] } else { names_of(&table, id)? } {
                 let given =
                     owner.into_iter().flat_map(|owner| [id, &name].into_iter().flat_map(move |name| settings.of(owner, name)));
                 let given: Vec<Given<'_>> = given.filter(|given| given.key == "user").collect();

@@ -63,8 +63,14 @@ fn topic(
         let copies = topic.assignment.first().map_or(0, Vec::len);
         let copies = u16::try_from(copies).unwrap_or(u16::MAX);
         agree(&over, "partitions", topic.partitions, count)?;
-        agree(&over, "replication-factor", u32::from(topic.replication_factor), u32::from(copies))?;
-        (topic.partitions, topic.replication_factor) = (count, copies);
+        topic.partitions = count;
+        // A setting that asks for another replication factor lets the controller place the replicas.
+        if own.iter().any(|given| given.key == "replication-factor") && topic.replication_factor != copies {
+            topic.assignment.clear();
+        } else {
+            agree(&over, "replication-factor", u32::from(topic.replication_factor), u32::from(copies))?;
+            topic.replication_factor = copies;
+        }
     }
     topic.config = topic_config(&topic.name, table.get("config").as_ref(), kafkas, no_effect)?;
     Ok(topic)
@@ -121,9 +127,14 @@ fn assignment(item: &KeyItem<'_>, cluster: &Cluster) -> Read<Vec<Vec<BrokerId>>>
     for list in item.items()? {
         let mut replicas: Vec<BrokerId> = Vec::new();
         for member in list.items()? {
-            let broker = BrokerId(member.number(i64::from(cluster.first_broker().0), i64::from(BrokerSet::MAX))?);
+            let broker = BrokerId(member.number(i64::from(cluster.first_broker().0.min(1)), i64::from(BrokerId::MAX))?);
             if cluster.initial_broker_ids().all(|known| known != broker) {
-                let from = if cluster.first_broker() == BrokerId(0) { ", and the IDs start at 0" } else { "" };
+                let ids: Vec<u16> = cluster.initial_broker_ids().map(|known| known.0).collect();
+                let from = match cluster.first_broker().0 {
+                    first if !ids.iter().copied().eq((first..).take(ids.len())) => format!(", and the IDs are {ids:?}"),
+                    1 => String::new(),
+                    first => format!(", and the IDs start at {first}"),
+                };
                 return Err(member.bad(format!("broker {} does not exist: there {}{from}", broker.0, brokers(cluster))));
             }
             if replicas.contains(&broker) {

@@ -21,10 +21,13 @@ pub(super) fn describe(setup: &Setup, name: &str, action: &FaultAction) -> Strin
         FaultAction::Crash { targets, .. }
         | FaultAction::ShutDown { targets }
         | FaultAction::RollingRestart { targets, .. }
+        | FaultAction::Upgrade { targets, .. }
+        | FaultAction::DiskCapacity { targets, .. }
         | FaultAction::Restart { targets }
         | FaultAction::Pause { targets }
         | FaultAction::Disk { targets, .. } => format!("{name} {}", names(targets)),
         FaultAction::LoseFile { target, .. } => format!("{name} {}", names(std::slice::from_ref(target))),
+        FaultAction::ForgetConnections { from, to, .. } => format!("{name} {} | {}", names(from), names(to)),
         FaultAction::Order(command) => describe_order(setup, name, command),
         FaultAction::Cut { from, to, one_way } => {
             format!("{name} {} {} {}", names(from), if *one_way { "->" } else { "|" }, names(to))

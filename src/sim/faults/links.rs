@@ -35,6 +35,8 @@ pub(in crate::sim) enum LinkEffect {
     Delay(Duration, Duration),
     /// Duplicates requests with the given probability, in parts per million.
     Duplicate(u32),
+    /// Forgets each connection that has been idle for the given time, or every open connection once (see `transport::forgetting`).
+    Forget(Option<Duration>),
 }
 
 /// The active link faults, which are shared between clones of the simulation.
@@ -55,7 +57,7 @@ pub(in crate::sim) struct MessageFaults {
 }
 
 impl LinkFault {
-    fn holds(&self, from: ProcessIndex, to: ProcessIndex) -> bool {
+    pub(in crate::sim) fn holds(&self, from: ProcessIndex, to: ProcessIndex) -> bool {
         let is_along = self.from.contains(&from) && self.to.contains(&to);
         is_along || (self.is_both_ways && self.from.contains(&to) && self.to.contains(&from))
     }
@@ -84,6 +86,12 @@ impl LinkFaults {
         self.0.iter().find(|other| other.effect == LinkEffect::Cut && other.holds(from, to)).map(|cut| cut.fault)
     }
 
+    /// Returns the fault that forgets a connection between two processes after it has been idle for `idle`.
+    pub(in crate::sim) fn forgets(&self, client: ProcessIndex, server: ProcessIndex, idle: Duration) -> Option<FaultIndex> {
+        let has_expired = |other: &&LinkFault| matches!(other.effect, LinkEffect::Forget(Some(timeout)) if idle > timeout);
+        self.0.iter().filter(has_expired).find(|other| other.holds(client, server)).map(|other| other.fault)
+    }
+
     /// Returns whether a fault drops every message in at least one direction between two processes.
     pub(in crate::sim) fn separates(&self, one: ProcessIndex, other: ProcessIndex) -> bool {
         let mut total = self.0.iter().filter(|fault| matches!(fault.effect, LinkEffect::Cut | LinkEffect::Loss(1_000_000..)));
@@ -105,7 +113,7 @@ impl LinkFaults {
             // ties go to the first fault.
             let likelier = |old: Option<(FaultIndex, u32)>, ppm| old.filter(|(_, old)| *old >= ppm).or(Some((*fault, ppm)));
             match *effect {
-                LinkEffect::Cut => {}
+                LinkEffect::Cut | LinkEffect::Forget(_) => {}
                 LinkEffect::Loss(ppm) => faults.loss = likelier(faults.loss, ppm),
                 LinkEffect::Duplicate(ppm) => faults.duplicate = likelier(faults.duplicate, ppm),
                 LinkEffect::Delay(by, jitter) => {

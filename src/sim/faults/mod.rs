@@ -54,6 +54,8 @@ pub(super) enum FaultTask {
     Connect(ConnectionNumber),
     /// Sends a response that a fault has delayed.
     Answer(ConnectionNumber),
+    /// Ends the throttle time of a connection.
+    Unmute(ConnectionNumber),
     /// Marks a certificate as expired. The value is the certificate's index in the scenario.
     Expire(u32),
     /// Refreshes a token or marks it as expired. The value is the index among the users who have tokens.
@@ -75,6 +77,7 @@ impl FaultTask {
             Self::Token(number) => (1 << 41) + u64::from(number),
             Self::Retransmit(connection, way) => (2 << 32) + u64::from(connection.0) * 2 + way as u64,
             Self::Connect(connection) => (1 << 32) + u64::from(connection.0),
+            Self::Unmute(connection) => (1 << 37) + u64::from(connection.0),
             Self::Answer(connection) => (1 << 36) + u64::from(connection.0),
         }
     }
@@ -202,7 +205,7 @@ impl FaultRecord {
     pub(super) fn begin(&mut self, targets: &[ProcessIndex], slots: &Slots, now: Instant) {
         self.struck = Some(now);
         self.victims = targets.iter().map(|index| slots.instance(*index)).collect();
-        if let FaultAction::RollingRestart { between, .. } = self.spec.action {
+        if let FaultAction::RollingRestart { between, .. } | FaultAction::Upgrade { between, .. } = self.spec.action {
             self.rolling = RollingRestart::new(targets, between);
         }
     }

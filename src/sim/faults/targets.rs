@@ -61,6 +61,7 @@ impl TargetResolver<'_> {
                 (from, to, false, LinkEffect::Delay(*least, Duration(most.0.saturating_sub(least.0))), *only)
             }
             FaultAction::Duplicate { from, to, ppm, only } => (from, to, false, LinkEffect::Duplicate(*ppm), *only),
+            FaultAction::ForgetConnections { from, to, idle } => (from, to, true, LinkEffect::Forget(*idle), None),
             _ => return None,
         };
         let (from, to) = (self.resolve_all(from), self.resolve_all(to));
@@ -123,6 +124,7 @@ impl FaultAction {
             | Self::Delay { from, to, .. }
             | Self::Flap { from, to, .. }
             | Self::Jitter { from, to, .. }
+            | Self::ForgetConnections { from, to, .. }
             | Self::Duplicate { from, to, .. } => Some((from, to)),
             _ => None,
         }
@@ -137,6 +139,8 @@ impl FaultAction {
             | Self::Restart { targets }
             | Self::Pause { targets }
             | Self::SwitchProtocol { targets }
+            | Self::Upgrade { targets, .. }
+            | Self::DiskCapacity { targets, .. }
             | Self::Disk { targets, .. } => targets,
             Self::LoseFile { target, .. } | Self::ClockJump { target, .. } | Self::ClockDrift { target, .. } => {
                 std::slice::from_ref(target)
@@ -146,6 +150,7 @@ impl FaultAction {
             | Self::Loss { .. }
             | Self::Delay { .. }
             | Self::Jitter { .. }
+            | Self::ForgetConnections { .. }
             | Self::Duplicate { .. }
             | Self::Order(_)
             | Self::Security(_)

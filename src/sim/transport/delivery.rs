@@ -93,17 +93,19 @@ impl Transport {
         let to = env.index_of(receiver);
         match payload {
             Payload::Request { purpose, correlation, request } => {
-                let connection = self.network.route(from, to, purpose).unwrap_or_else(|| {
+                let route = self.network.route(from, to, purpose).filter(|number| !self.close_if_idle(*number, env));
+                let connection = route.unwrap_or_else(|| {
                     let opened = self.network.open(from, slots.instance(to), purpose, Opener::Process);
                     self.begin_connecting(opened, Trail { cause: sent, origin }, slots, env)
                 });
                 let (body, sequence) = (Body::Request(correlation, request), self.network.next_launch());
-                self.launch(Flight { sent, origin, from, to, connection, purpose, body, sequence }, env);
+                self.launch(Flight { sent, origin, from, to, connection, purpose, body, sequence, throttle: Duration::ZERO }, env);
                 Vec::new()
             }
             Payload::Response { reply_to: ReplyTo { connection, purpose, correlation, .. }, response } => {
                 let (body, sequence) = (Body::Response(correlation, response), self.network.next_launch());
-                let flight = Flight { sent, origin, from, to, connection, purpose, body, sequence };
+                let throttle = self.network.get_mut(connection).map_or(Duration::ZERO, Connection::take_throttle);
+                let flight = Flight { sent, origin, from, to, connection, purpose, body, sequence, throttle };
                 // The client may have closed the connection after sending the request, for example on a timeout.
                 if self.is_open(connection) {
                     self.launch(flight, env);
@@ -128,7 +130,7 @@ impl Transport {
         let message = MessageFacts { correlation, ..request.facts() };
         let sent = env.emit(env.id(from), Trail::NONE, NetworkFact::MessageSent { to: env.id(to), message });
         let (body, sequence) = (Body::Request(correlation, request), self.network.next_launch());
-        self.launch(Flight { sent, origin: sent, from, to, connection, purpose, body, sequence }, env);
+        self.launch(Flight { sent, origin: sent, from, to, connection, purpose, body, sequence, throttle: Duration::ZERO }, env);
     }
 
     /// Closes a simulated client's connection to a server, if the client has one for this purpose.
@@ -154,6 +156,7 @@ impl Transport {
         self.discard_held(connection, Way::Responses, why, env);
         self.stop_connecting(connection, why, env);
         self.answers.forget_call(connection);
+        self.client_ids.remove(&connection);
     }
 
     /// Drops the messages of a process that has terminated, and closes its connections.
@@ -224,11 +227,10 @@ impl Transport {
         let subject = flight.body.subject(env.id(flight.from), env.id(flight.to));
         let law = env.setup.latencies.between(flight.from, flight.to);
         let (latency, nth) = env.choices.choose_counted(ChoiceKind::Latency, subject, law);
-        // Counting the message as in flight keeps its connection from being removed.
-        self.network.get_mut(flight.connection).into_iter().for_each(|connection| connection.in_flight += 1);
+        self.note_traffic(&flight, env);
         // Wrap the message in an `Arc`, because it is large and would otherwise be copied on every call.
         let Some(flight) = self.wait_for_connection(Arc::new(flight), env) else { return };
-        let cut = self.links.cut(flight.from, flight.to);
+        let cut = self.blockage(&flight);
         let faults = self.links.for_message(flight.from, flight.to, flight.body.kind());
         // Evaluate the random choice for message loss even if no fault is active, because a pinned choice can drop any message.
         let loss = Odds::Chance { ppm: faults.loss.map_or(0, |(_, ppm)| ppm) };
@@ -237,8 +239,7 @@ impl Transport {
             return self.wait_behind(flight, cut.is_none() && !is_lost, env);
         }
         if cut.is_some() || is_lost {
-            let obstacle =
-                if cut.is_some() { (DropReason::Cut, cut) } else { (DropReason::Loss, faults.loss.map(|(fault, _)| fault)) };
+            let obstacle = cut.map_or((DropReason::Loss, faults.loss.map(|(fault, _)| fault)), |(why, fault)| (why, Some(fault)));
             // Messages already in flight still arrive, because they were sent before the lost message.
             let way = Way::of(&flight.body);
             let passes_until = self.network.get_mut(flight.connection).map_or(Instant::ZERO, |known| *known.last_arrival(way));
@@ -307,13 +308,13 @@ impl Transport {
     pub fn arrive(&mut self, flight: Arc<Flight>, slots: &Slots, env: &mut SimEnv) -> Option<Inbound> {
         // Copy the connection state first, because the `landed` method removes a closed connection when its last message arrives.
         let connection = *self.network.get(flight.connection)?;
-        let cut = self.links.cut(flight.from, flight.to);
+        let cut = self.blockage(&flight);
         if self.is_ahead(&flight, env) {
             self.wait_behind(flight, cut.is_none(), env);
             return None;
         }
         if cut.is_some() || (flight.body.is_request() && slots[flight.to].is_silent()) {
-            self.lose(flight, (if cut.is_some() { DropReason::Cut } else { DropReason::DeadPeer }, cut), env.now, env);
+            self.lose(flight, cut.map_or((DropReason::DeadPeer, None), |(why, fault)| (why, Some(fault))), env.now, env);
             return None;
         }
         let (number, receiver, is_request) = (connection.number, &slots[flight.to], flight.body.is_request());

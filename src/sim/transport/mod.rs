@@ -6,15 +6,18 @@
 //!
 //! * `network` stores the connections, and `delivery` follows a message from its sender to its receiver.
 //! * `retransmission` and `connecting` model TCP's behavior under network faults.
+//! * `forgetting` models idle and forgotten connections, and `throttling` mutes the connections of throttled clients.
 //! * `handshakes` and `tokens` authenticate connections.
 //! * `answers` applies response faults.
 
 mod answers;
 mod connecting;
 mod delivery;
+mod forgetting;
 mod handshakes;
 mod network;
 mod retransmission;
+mod throttling;
 mod tokens;
 
 use std::sync::Arc;
@@ -25,7 +28,7 @@ pub(super) use self::handshakes::first_records;
 pub(super) use self::network::Flight;
 pub(super) use self::retransmission::Way;
 use super::env::SimEnv;
-use super::faults::links::{LinkFault, LinkFaults};
+use super::faults::links::{LinkEffect, LinkFault, LinkFaults};
 use super::process::ProcessIndex;
 use crate::choice::{ChoiceKind, Odds, Subject};
 use crate::context::{Message, Outgoing};
@@ -49,6 +52,10 @@ pub(super) struct Transport {
     /// The number of consecutive connection setup timeouts for each combination of client, server and purpose.
     setup_failures: SortedMap<(ProcessIndex, ProcessIndex, Purpose), u32>,
     links: LinkFaults,
+    /// Whether a fault that forgets connections has fired.
+    may_forget: bool,
+    /// The `client.id` of each external connection for which it differs from the name of the client's process.
+    client_ids: SortedMap<ConnectionNumber, Arc<str>>,
     answers: answers::AnswerFaults,
     /// The authentication state, which is boxed because most runs do not enable security.
     handshakes: Option<Box<Handshakes>>,
@@ -120,6 +127,10 @@ impl Transport {
     pub fn begin_link_fault(&mut self, link_fault: LinkFault, trail: Trail, env: &mut SimEnv) {
         for (from, to) in link_fault.cut_links() {
             env.emit(ProcessId::World, trail, FaultFact::LinkCut { fault: link_fault.fault, from: env.id(from), to: env.id(to) });
+        }
+        self.may_forget |= matches!(link_fault.effect, LinkEffect::Forget(_));
+        if link_fault.effect == LinkEffect::Forget(None) {
+            return self.forget_open_connections(&link_fault, trail, env);
         }
         self.links.begin(link_fault);
     }

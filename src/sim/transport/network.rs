@@ -13,11 +13,11 @@ use std::sync::Arc;
 
 use super::Inbound;
 use super::retransmission::Way;
-use crate::event::{CloseReason, ConnectionNumber, Purpose};
+use crate::event::{CloseReason, ConnectionNumber, FaultIndex, Purpose};
 use crate::ids::{CorrelationId, Incarnation, Step};
 use crate::protocol::{Request, Response};
 use crate::sim::process::{Instance, ProcessIndex};
-use crate::time::{Instant, Trail};
+use crate::time::{Duration, Instant, Trail};
 
 /// A message in flight.
 #[derive(Clone, Debug)]
@@ -33,6 +33,8 @@ pub struct Flight {
     pub body: Body,
     /// A sequence number that increases with every message and orders messages that arrive at the same instant.
     pub sequence: u64,
+    /// The throttle time that a response reports (KIP-219).
+    pub throttle: Duration,
 }
 
 impl Flight {
@@ -78,6 +80,14 @@ pub(super) struct Connection {
     pub in_flight: u32,
     /// Whether the server has read a request and not yet responded to it.
     is_serving: bool,
+    /// The time at which either end last sent a message.
+    pub last_used: Option<Instant>,
+    /// The fault that drops all traffic of this connection (see `forgetting`).
+    pub dropped_by: Option<FaultIndex>,
+    /// The time until which the server reads no requests, because the client has exceeded a quota.
+    muted_until: Option<Instant>,
+    /// The throttle time for the next response.
+    throttle: Duration,
     last_request: Instant,
     last_response: Instant,
 }
@@ -90,6 +100,20 @@ impl Connection {
             Way::Requests => &mut self.last_request,
             Way::Responses => &mut self.last_response,
         }
+    }
+
+    /// Returns whether no message is in flight and no request is waiting for its response.
+    pub(super) fn is_idle(&self) -> bool {
+        self.in_flight == 0 && !self.is_serving && self.muted_until.is_none()
+    }
+
+    pub(super) fn mute(&mut self, until: Instant, reported: Duration) {
+        (self.muted_until, self.throttle) = (Some(until), reported);
+    }
+
+    /// Removes and returns the throttle time for the next response.
+    pub(super) fn take_throttle(&mut self) -> Duration {
+        std::mem::take(&mut self.throttle)
     }
 
     /// Addresses a response or a reset to this connection's client.
@@ -167,6 +191,10 @@ impl Network {
             is_forgotten: false,
             in_flight: u32::from(opener == Opener::Duplicate),
             is_serving: false,
+            last_used: None,
+            dropped_by: None,
+            muted_until: None,
+            throttle: Duration::ZERO,
             last_request: Instant::ZERO,
             last_response: Instant::ZERO,
         };
@@ -198,6 +226,10 @@ impl Network {
         let closed: Vec<_> = routed.chain(outside.map(|connection| connection.number)).collect();
         closed.iter().for_each(|number| _ = self.close(*number));
         closed
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &Connection> {
+        self.connections.iter()
     }
 
     pub(super) fn connections_to(&self, server: ProcessIndex) -> Vec<Connection> {
@@ -234,7 +266,7 @@ impl Network {
     /// Accepts an arriving request. Returns `None` if the request must wait until the server responds to the previous request.
     pub(super) fn admit(&mut self, flight: Arc<Flight>) -> Option<Arc<Flight>> {
         let Some(connection) = self.get_mut(flight.connection) else { return Some(flight) };
-        if connection.is_serving {
+        if connection.is_serving || connection.muted_until.is_some() {
             self.waiting.push(flight);
             return None;
         }
@@ -246,6 +278,10 @@ impl Network {
     /// including the first one that expects a response.
     pub(super) fn next_requests(&mut self, number: ConnectionNumber) -> Vec<Arc<Flight>> {
         let mut next = Vec::new();
+        if let Some(connection) = self.get_mut(number).filter(|connection| connection.muted_until.is_some()) {
+            connection.is_serving = false;
+            return next;
+        }
         while let Some(index) = self.waiting.iter().position(|flight| flight.connection == number) {
             let flight = self.waiting.remove(index);
             let wants_answer = flight.body.wants_answer();
@@ -259,6 +295,21 @@ impl Network {
         }
         self.prune(number);
         next
+    }
+
+    /// Ends a connection's throttle time if it has passed, and returns the next request that was waiting.
+    pub(super) fn unmute(&mut self, number: ConnectionNumber, now: Instant) -> Option<Arc<Flight>> {
+        let connection = self.get_mut(number).filter(|connection| connection.muted_until == Some(now))?;
+        connection.muted_until = None;
+        if connection.is_serving {
+            return None;
+        }
+        let Some(index) = self.waiting.iter().position(|flight| flight.connection == number) else {
+            self.prune(number);
+            return None;
+        };
+        let flight = self.waiting.remove(index);
+        self.admit(flight)
     }
 
     /// Removes and returns a server's unread requests. If the server is closing one connection, `number` identifies that
@@ -283,7 +334,17 @@ impl Network {
     /// Creates a reset for a connection's client. `origin` is the event that explains the reset, if there is one.
     pub(super) fn reset(&mut self, connection: Connection, origin: Step, why: CloseReason) -> Flight {
         let Connection { number: connection, client: to, server: from, purpose, .. } = connection;
-        Flight { sent: Step::NONE, origin, from, to, connection, purpose, body: Body::Reset(why), sequence: self.next_launch() }
+        Flight {
+            sent: Step::NONE,
+            origin,
+            from,
+            to,
+            connection,
+            purpose,
+            body: Body::Reset(why),
+            sequence: self.next_launch(),
+            throttle: Duration::ZERO,
+        }
     }
 
     /// Returns the next [`Flight::sequence`] number.
@@ -295,7 +356,7 @@ impl Network {
     /// Removes a connection if it is closed and has no remaining work.
     fn prune(&mut self, number: ConnectionNumber) {
         // Requests that the client sent before closing the connection are still processed in order.
-        let is_over = |connection: &&mut Connection| !connection.is_open && connection.in_flight == 0 && !connection.is_serving;
+        let is_over = |connection: &&mut Connection| !connection.is_open && connection.is_idle();
         let Some(connection) = self.get_mut(number).filter(is_over) else { return };
         connection.is_forgotten = true;
         self.forgotten += 1;

@@ -178,7 +178,7 @@ impl Transport {
             return connection.is_open.then(|| self.time_out(connection, CloseReason::Reset));
         }
         let (from, to) = connection.ends(way);
-        let (there, back) = (self.links.cut(from, to), self.links.cut(to, from));
+        let (there, back) = (self.links.cut(from, to).or(self.dropped_by(number)), self.links.cut(to, from));
         let arrives = there.is_none() && !slots[to].is_silent() && !self.loses_again(&recovery, env);
         if arrives {
             self.hold_later_messages(&mut recovery, env);

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use super::World;
 use crate::context::Effect;
-use crate::event::{ConnectionNumber, CrashKind, FaultFact, FaultIndex};
+use crate::event::{ConnectionNumber, CrashKind, FaultFact, FaultIndex, WorldFact};
 use crate::ids::ProcessId;
 use crate::scenario::FaultAction;
 use crate::sim::chaos::{RETRY_INTERVAL, crash_point};
@@ -29,13 +29,14 @@ impl World {
 
     pub(super) fn run_fault_task(&mut self, task: FaultTask) {
         let Self { transport, slots, env, .. } = self;
-        let mut reset = None;
+        let mut inbound = None;
         match task {
             FaultTask::Expire(number) => transport.expire_certificate(number, env),
             FaultTask::Token(number) => transport.update_token(number, env),
-            FaultTask::Retransmit(connection, way) => reset = transport.retransmit(connection, way, slots, env),
-            FaultTask::Connect(connection) => reset = transport.connect_again(connection, slots, env),
+            FaultTask::Retransmit(connection, way) => inbound = transport.retransmit(connection, way, slots, env),
+            FaultTask::Connect(connection) => inbound = transport.connect_again(connection, slots, env),
             FaultTask::Answer(connection) => self.send_late_answer(connection),
+            FaultTask::Unmute(connection) => inbound = transport.unmute(connection, env).map(Inbound::Process),
             FaultTask::Strike(fault) => self.strike(fault),
             FaultTask::Heal(fault) => self.heal(fault),
             FaultTask::Restart(fault, index) => self.restart_after_shutdown(fault, index),
@@ -49,7 +50,7 @@ impl World {
             }
         }
         let Self { transport, slots, env, outside, .. } = self;
-        match reset {
+        match inbound {
             Some(Inbound::Process(flight)) => slots[flight.to].deliver_after_faults(PendingInput::Message(flight), env),
             Some(Inbound::Outside(flight)) => outside.receive(flight, transport, env),
             None => {}
@@ -95,7 +96,7 @@ impl World {
         self.faults[fault].begin(&targets, &self.slots, self.env.now);
         let trail = Trail { cause: struck, ..Trail::NONE };
         match &spec.action {
-            FaultAction::RollingRestart { .. } => return self.continue_rolling_restart(fault, trail),
+            FaultAction::RollingRestart { .. } | FaultAction::Upgrade { .. } => return self.continue_rolling_restart(fault, trail),
             FaultAction::Security(action) => {
                 if let Some(command) = self.transport.begin_security_fault(fault, action, trail, &mut self.env) {
                     self.chaos.order(Some(fault), command, &mut self.slots, &mut self.env);
@@ -136,18 +137,24 @@ impl World {
             FaultAction::ClockDrift { ppm, .. } => slot.drift_clock(*ppm, Some(fault), trail, env),
             FaultAction::ShutDown { .. } => slot.request_shutdown(fault, trail, env),
             FaultAction::Disk { .. } => slot.begin_disk_fault(fault, action, env),
+            FaultAction::DiskCapacity { bytes, .. } => Arc::make_mut(&mut slot.disk).limit_capacity(fault, *bytes),
             FaultAction::LoseFile { file, .. } => slot.lose_files(fault, file, trail, env),
             FaultAction::SwitchProtocol { .. } => {
                 slot.is_protocol_switched = !slot.is_protocol_switched;
                 env.add_impact(Some(fault), |impact| impact.orders += 1);
             }
-            FaultAction::RollingRestart { .. } | FaultAction::Order(_) | FaultAction::Answer(_) | FaultAction::Security(_) => {}
+            FaultAction::RollingRestart { .. }
+            | FaultAction::Upgrade { .. }
+            | FaultAction::Order(_)
+            | FaultAction::Answer(_)
+            | FaultAction::Security(_) => {}
             // These faults affect links rather than processes.
             FaultAction::Cut { .. }
             | FaultAction::Flap { .. }
             | FaultAction::Loss { .. }
             | FaultAction::Delay { .. }
             | FaultAction::Jitter { .. }
+            | FaultAction::ForgetConnections { .. }
             | FaultAction::Duplicate { .. } => {}
         }
     }
@@ -204,6 +211,7 @@ impl World {
                         self.restart(index, Some(fault), trail);
                     }
                 }
+                FaultAction::DiskCapacity { .. } => slot.end_disk_fault(fault),
                 _ => {}
             }
         }
@@ -260,6 +268,14 @@ impl World {
         match self.faults[fault].rolling.next_step(&self.slots, &self.env) {
             RollingStep::ShutDown(index) => self.slots[index].request_shutdown(fault, trail, &mut self.env),
             RollingStep::Start(index) => {
+                if let FaultAction::Upgrade { release, .. } = self.faults[fault].spec.action {
+                    self.slots[index].release = Some(release);
+                    self.env.emit(
+                        self.slots[index].id,
+                        trail,
+                        WorldFact::ReleaseInstalled { release: Arc::new(release.to_string()) },
+                    );
+                }
                 self.restart(index, Some(fault), trail);
                 self.env.add_impact(Some(fault), |impact| impact.started += 1);
             }

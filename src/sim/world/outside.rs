@@ -10,7 +10,7 @@ use crate::scenario::{Holder, Scenario, Security};
 use crate::security::{Identity, Login, Peer, Secret};
 use crate::sim::inputs::{InputLog, WorldInput};
 use crate::sim::outside::{Arrival, Reachable};
-use crate::time::{Instant, Timestamp, Trail};
+use crate::time::{Duration, Instant, Timestamp, Trail};
 
 impl World {
     /// Opens a connection from an external client to a server.
@@ -73,6 +73,20 @@ impl World {
     /// Removes and returns the messages that have arrived for external clients, in order.
     pub fn take_arrivals(&mut self) -> Vec<Arrival> {
         self.outside.take_arrivals()
+    }
+
+    /// Removes and returns the throttle time of the response that has arrived on a connection, which is usually zero.
+    pub fn take_throttle_time(&mut self, connection: ConnectionNumber) -> Duration {
+        self.outside.throttles.remove(&connection).unwrap_or_default()
+    }
+
+    /// Sets the `client.id` that brokers use to look up the quotas of an external client's connection. By default, the `client.id`
+    /// is the name of the client's process.
+    pub fn set_client_id(&mut self, connection: ConnectionNumber, id: &str) {
+        if self.transport.client_id(connection) != Some(id) {
+            self.inputs.note(|| WorldInput::ClientId { connection, id: id.to_owned() });
+            self.transport.set_client_id(connection, id);
+        }
     }
 
     /// Returns whether any message has arrived for an external client.

@@ -8,7 +8,7 @@ use crate::event::{CloseReason, CrashKind, FaultIndex, Purpose, WorldFact};
 use crate::ids::Step;
 use crate::sim::process::{PendingInput, ProcessIndex, worse};
 use crate::sim::transport::{Admission, Flight, Inbound, Rejection};
-use crate::time::Trail;
+use crate::time::{Duration, Trail};
 
 impl World {
     /// Starts a process that is down.
@@ -16,6 +16,11 @@ impl World {
         let process = self.keeps_processes.then(|| Arc::new(self.build(index)));
         self.slots[index].start(process, trail, &mut self.env);
         self.process_changes.extend((!self.keeps_processes).then_some(ProcessChange::Started(index)));
+        // A server cannot read metadata records of a version that is newer than its release (`MetadataVersion.fromFeatureLevel`).
+        let needed = self.env.setup.installer.cluster_release;
+        if let Some(release) = self.slots[index].release.filter(|release| *release < needed) {
+            self.exit(index, Some(format!("Kafka {release} does not support the cluster's metadata.version {needed}")), trail);
+        }
     }
 
     /// Crashes a process. If the process is already down, the crash can still destroy its disk or its unsynced data.
@@ -101,6 +106,7 @@ impl World {
                     transport.close_by_server(to.connection, Step::NONE, CloseReason::Reset, env);
                 }
                 Effect::RefuseLogin { reply_to, cause } => transport.refuse_connection(reply_to.connection, cause, env),
+                Effect::Mute { connection, time, has_response } => transport.mute(connection, time, has_response, env),
                 Effect::HandOver(reply) => outside.hand_over(slots[from].id, *reply),
                 // `World::end` terminates the process.
                 Effect::Halt { .. } | Effect::Exit => {}
@@ -160,8 +166,11 @@ impl World {
             PendingInput::Started(started) => (Input::Started, Trail { cause: started, ..Trail::NONE }),
             PendingInput::Message(flight) if flight.body.is_request() => return self.begin_request(index, flight),
             PendingInput::Message(flight) => {
+                let throttle = flight.throttle;
                 let (message, trail) = self.transport.read_response(flight, &mut self.env)?;
-                (Input::Message(message), trail)
+                let mut turn = self.turn(index, Input::Message(message), trail);
+                turn.throttle = throttle;
+                return Some(turn);
             }
             PendingInput::Command(command) => (Input::Command(command), Trail::NONE),
             PendingInput::ShutDown(request) => (Input::Command(Command::ShutDown), Trail { cause: request, ..Trail::NONE }),
@@ -212,6 +221,16 @@ impl World {
         self.env.add_impact(slot.clock_fault, |impact| impact.readings_skewed += 1);
         let connecting = self.transport.connecting_of(index, &self.slots);
         let (out, is_for_heartbeat) = (self.env.events.outbox(last_effect, connecting), matches!(input, Input::Heartbeat(_)));
-        Turn { index, moment, input: Some(input), out, deadline: None, heartbeat: None, is_for_heartbeat, failed_assertion: None }
+        Turn {
+            index,
+            moment,
+            input: Some(input),
+            out,
+            deadline: None,
+            heartbeat: None,
+            is_for_heartbeat,
+            throttle: Duration::ZERO,
+            failed_assertion: None,
+        }
     }
 }

@@ -240,7 +240,9 @@ impl Bench {
                     let whose = if purpose == Purpose::Coordinator { " as coordinator" } else { "" };
                     writeln!(closed, "{} closes its connection to {server}{whose}", self.now)?;
                 }
-                Effect::Disconnect { .. } | Effect::RefuseLogin { .. } => return Err("a client has no clients".into()),
+                Effect::Disconnect { .. } | Effect::RefuseLogin { .. } | Effect::Mute { .. } => {
+                    return Err("a client has no clients".into());
+                }
                 Effect::HandOver(_) => return Err("no service is tested here".into()),
                 Effect::Halt { why } => return Err(why.into()),
                 Effect::Exit => writeln!(closed, "{} ends", self.now)?,

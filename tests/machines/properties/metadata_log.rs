@@ -116,7 +116,9 @@ impl Cluster {
                     }
                 }
                 Effect::Close { .. } => self.reconnect(which),
-                Effect::Disconnect { .. } | Effect::RefuseLogin { .. } => panic!("the quorum answers every request"),
+                Effect::Disconnect { .. } | Effect::RefuseLogin { .. } | Effect::Mute { .. } => {
+                    panic!("the quorum answers every request")
+                }
                 Effect::Halt { why } => panic!("{why}"),
                 Effect::Exit => panic!("no test asks for it"),
                 Effect::HandOver(_) => unreachable!("a server is no service"),
@@ -257,6 +259,7 @@ fn answer(server: &mut Server<Observer>, correlation: u32, item: FetchedPartitio
         Effect::Close { .. }
         | Effect::Disconnect { .. }
         | Effect::RefuseLogin { .. }
+        | Effect::Mute { .. }
         | Effect::Halt { .. }
         | Effect::HandOver(_)
         | Effect::Exit => None,
@@ -332,7 +335,12 @@ fn requested(server: &mut Server<Observer>) -> Option<(CorrelationId, Request)> 
             Payload::Request { correlation, request, .. } => Some((correlation, request)),
             Payload::Response { .. } => None,
         },
-        Effect::Close { .. } | Effect::Disconnect { .. } | Effect::RefuseLogin { .. } | Effect::HandOver(_) | Effect::Exit => None,
+        Effect::Close { .. }
+        | Effect::Disconnect { .. }
+        | Effect::RefuseLogin { .. }
+        | Effect::Mute { .. }
+        | Effect::HandOver(_)
+        | Effect::Exit => None,
         Effect::Halt { why } => panic!("{why}"),
     })
 }

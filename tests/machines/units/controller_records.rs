@@ -126,7 +126,7 @@ proptest! {
 
 #[test]
 fn a_record_that_names_an_impossible_broker_is_refused() {
-    let (broker, epoch) = (BrokerId(64), BrokerEpoch(1));
+    let (broker, epoch) = (BrokerId::INVALID, BrokerEpoch(1));
     let change = RegistrationChange { broker, epoch, fenced: true, in_controlled_shutdown: false };
     assert!(MetadataRecord::decode(&MetadataRecord::BrokerRegistrationChange(change).encode()).is_err());
 }

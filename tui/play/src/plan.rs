@@ -92,7 +92,10 @@ impl Plan {
         // A spare broker would need a rack or a region, and a rolling restart would start it.
         let is_fixed = !cluster.racks.is_empty()
             || !scenario.geography.regions.is_empty()
-            || scenario.faults.iter().any(|fault| matches!(fault.action, FaultAction::RollingRestart { .. }));
+            || scenario
+                .faults
+                .iter()
+                .any(|fault| matches!(fault.action, FaultAction::RollingRestart { .. } | FaultAction::Upgrade { .. }));
         let mut plan = Self {
             values,
             seed,

@@ -197,7 +197,7 @@ impl Liveness {
 /// Returns the broker ID if the process is a broker whose ID fits in a [`BrokerSet`].
 fn broker_of(process: ProcessId) -> Option<BrokerId> {
     match process {
-        ProcessId::Broker(broker) if broker.0 <= BrokerSet::MAX => Some(broker),
+        ProcessId::Broker(broker) if broker.0 <= BrokerId::MAX => Some(broker),
         _ => None,
     }
 }

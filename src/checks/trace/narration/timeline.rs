@@ -4,8 +4,8 @@
 //! shows faults, elections, truncations and violations, and summarizes the events between them.
 
 use tribunal_model::event::{
-    ApiKey, ClientFact, Event, EventText, Fact, FaultFact, LogFact, Mark, Names, ReplicaFact, TruncationReason, WorldFact,
-    event_at, is_internal,
+    ApiKey, ClientFact, DiskFault, Event, EventText, Fact, FaultFact, LogFact, Mark, Names, NetworkFact, ReplicaFact,
+    TruncationReason, WorldFact, event_at, is_internal,
 };
 use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::sorted::SortedSet;
@@ -66,6 +66,7 @@ pub fn of_run(events: &[Event], names: &Names, violations: &[Step]) -> Vec<Timel
     }
     pinned.extend(violations);
     pinned.extend(first_write_errors(events));
+    pinned.extend(silent_causes(events));
     let mut parts = fold::fold(events, names, &pinned, LINES);
     if parts.len() > 2 * LINES {
         // The timeline would still be too long, so show only the events that must always appear.
@@ -84,6 +85,18 @@ fn first_write_errors(events: &[Event]) -> impl Iterator<Item = Step> {
         _ => false,
     };
     events.iter().filter(is_first).map(|event| event.step).take(ERRORS_MAX)
+}
+
+/// Returns the first events that explain an outage but appear in no error response.
+fn silent_causes(events: &[Event]) -> impl Iterator<Item = Step> {
+    let is_cause = |event: &&Event| {
+        matches!(
+            event.fact,
+            Fact::Network(NetworkFact::ClientThrottled { is_repeated: false, .. } | NetworkFact::ConnectionForgotten { .. })
+                | Fact::World(WorldFact::ReleaseInstalled { .. } | WorldFact::DiskFaulted { fault: DiskFault::Full, .. })
+        )
+    };
+    events.iter().filter(is_cause).map(|event| event.step).take(ERRORS_MAX)
 }
 
 /// Returns the timeline of one lost record.

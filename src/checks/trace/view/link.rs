@@ -116,7 +116,7 @@ impl Links {
                 let Some(flight) = self.land(*sent) else { return };
                 let link = self.link_mut(flight.from, flight.to);
                 match why {
-                    DropReason::Loss | DropReason::Silenced => {
+                    DropReason::Loss | DropReason::Silenced | DropReason::Forgotten => {
                         (link.lost, link.last) = (link.lost.saturating_add(1), LastMessage::Lost);
                     }
                     // The link failure is displayed separately, so the message does not need to be flagged.

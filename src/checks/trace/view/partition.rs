@@ -223,7 +223,7 @@ impl PartitionView {
     /// Returns whether a broker is in the committed ISR.
     #[must_use]
     pub fn is_in_sync(&self, broker: BrokerId) -> bool {
-        broker.0 <= BrokerSet::MAX && self.isr().contains(broker)
+        self.isr().contains(broker)
     }
 
     /// Returns whether a replica's record diverges from the live leader's log and will therefore be truncated.

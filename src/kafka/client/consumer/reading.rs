@@ -17,6 +17,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::BrokerId;
 use tribunal_model::protocol::{EndOffset, FetchResponse, FetchedPartition, LeaderIdAndEpoch, ListedOffset};
+use tribunal_model::time::Duration;
 use tribunal_model::time::Instant;
 
 impl KafkaConsumer {
@@ -112,6 +113,10 @@ impl KafkaConsumer {
     }
 
     pub(super) fn apply_fetched(&mut self, wanted: &[RequestedPartition], response: &FetchResponse, cx: &mut Context<'_>) {
+        // The response to a throttled request is empty (KIP-219).
+        if cx.throttle_time() > Duration::ZERO {
+            return;
+        }
         for (index, wanted) in wanted.iter().enumerate() {
             if let Some(code) = response.error {
                 self.handle_refusal(wanted.number, code, None, cx);

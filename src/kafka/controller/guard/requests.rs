@@ -74,7 +74,7 @@ fn owner_of(resource: &ConfigResource) -> (ResourceKind, &str) {
     match resource {
         ConfigResource::Topic(name) => (Topic, name),
         ConfigResource::Group(name) => (Group, name),
-        ConfigResource::Broker(_) | ConfigResource::Cluster => (Cluster, CLUSTER_NAME),
+        ConfigResource::Broker(_) | ConfigResource::Cluster | ConfigResource::Quota(_) => (Cluster, CLUSTER_NAME),
     }
 }
 

@@ -11,7 +11,7 @@ use tribunal_model::sorted::SortedMap;
 use super::{MetadataImage, TopicImage};
 use tribunal_model::config::{BrokerConfig, ConfigError, Lookup, Owner, TopicConfig, Variants, known};
 use tribunal_model::ids::BrokerId;
-use tribunal_model::protocol::{ConfigResource, ConfigSource};
+use tribunal_model::protocol::{ConfigResource, ConfigSource, QuotaEntity};
 
 impl MetadataImage {
     /// Returns the features and their levels, sorted by name.
@@ -33,11 +33,16 @@ impl MetadataImage {
     pub fn config_of(&self, resource: &ConfigResource) -> impl Iterator<Item = (&str, &str)> {
         let topic = match resource {
             ConfigResource::Topic(name) => self.topic_by_name(name).map(|topic| &topic.config),
-            ConfigResource::Broker(_) | ConfigResource::Cluster | ConfigResource::Group(_) => None,
+            ConfigResource::Broker(_) | ConfigResource::Cluster | ConfigResource::Group(_) | ConfigResource::Quota(_) => None,
         };
         let of_topic = topic.into_iter().flatten().map(|(key, value)| (key.as_str(), value.as_str()));
         let of_server = self.configs.get(resource).into_iter().flatten();
         of_topic.chain(of_server.map(|(key, value)| (key.as_str(), value.as_str())))
+    }
+
+    /// Returns every entity that has a quota.
+    pub fn quota_entities(&self) -> impl Iterator<Item = &QuotaEntity> {
+        self.configs.keys().filter_map(|resource| if let ConfigResource::Quota(entity) = resource { Some(&**entity) } else { None })
     }
 
     /// Returns a broker's dynamic configuration, with the effective value and source of each key.

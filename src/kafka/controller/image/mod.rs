@@ -12,7 +12,7 @@
 //! A clone of an image costs one pointer copy per topic, broker and configuration. Cloned images share the state of each partition
 //! until that partition changes.
 //!
-//! The simulator does not model quotas, client configurations, delegation tokens or controller registrations.
+//! The simulator does not model client configurations, delegation tokens or controller registrations.
 //!
 //! * `apply` applies records to an image.
 //! * `partition` applies and validates changes to a single partition.

@@ -268,7 +268,7 @@ impl MetadataRecord {
                 why: format!("{} unexpected bytes follow the last field", input.len()),
             });
         }
-        let impossible = record.brokers().find(|broker| broker.0 > BrokerSet::MAX);
+        let impossible = record.brokers().find(|broker| broker.0 > BrokerId::MAX);
         match impossible {
             Some(broker) => {
                 Err(StorageError::Corrupt { what: "metadata record", why: format!("{broker} is not a valid broker ID") })

@@ -159,7 +159,7 @@ impl Editor<'_> {
     fn add_broker(&mut self) -> Outcome {
         within(self.now.brokers().len(), BROKERS_MAX.into(), "brokers")?;
         let cluster = &self.plan.scenario.cluster;
-        let first_spare = cluster.first_broker().0 + cluster.initial_brokers();
+        let first_spare = cluster.initial_broker_ids().last().map_or(0, |last| last.0 + 1);
         let is_free = |broker: &BrokerId| match self.now.state(ProcessId::Broker(*broker)) {
             ProcessState::NotStarted => broker.0 >= first_spare,
             ProcessState::Up | ProcessState::Paused => false,

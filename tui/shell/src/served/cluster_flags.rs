@@ -9,7 +9,7 @@ pub(super) struct ClusterFlags {
     /// The number of brokers. Defaults to the scenario's number, or to 3.
     #[arg(long, value_name = "COUNT")]
     brokers: Option<u16>,
-    /// The ID of the first broker, either 0 or 1.
+    /// The ID of the first broker, such as 0 or 1001.
     #[arg(long, value_name = "ID")]
     first_broker_id: Option<u16>,
     /// Set a broker configuration key, as in min.insync.replicas=2. You can repeat this option.

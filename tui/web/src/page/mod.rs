@@ -480,9 +480,9 @@ fn listed(choice: Choice) -> ListedStory {
     let Some(Ok(scenario)) = Scenario::embedded(&listed.name) else { return listed };
     let word = |fault: &FaultSpec| match fault.action {
         FaultAction::Crash { .. } => Some("crash"),
-        FaultAction::ShutDown { .. } | FaultAction::RollingRestart { .. } => Some("restart"),
+        FaultAction::ShutDown { .. } | FaultAction::RollingRestart { .. } | FaultAction::Upgrade { .. } => Some("restart"),
         FaultAction::Pause { .. } => Some("pause"),
-        FaultAction::Disk { .. } | FaultAction::LoseFile { .. } => Some("disk"),
+        FaultAction::Disk { .. } | FaultAction::DiskCapacity { .. } | FaultAction::LoseFile { .. } => Some("disk"),
         FaultAction::Cut { .. } | FaultAction::Flap { .. } | FaultAction::Loss { .. } => Some("cut"),
         FaultAction::Delay { .. } | FaultAction::Jitter { .. } => Some("delay"),
         FaultAction::ClockJump { .. } => Some("clock"),

@@ -28,6 +28,11 @@ impl CaptionWriter<'_> {
             (_, Fact::Controller(ControllerFact::TopicCreated { topic })) if self.parts.len() == 1 => {
                 Some(format!("The controller creates the topic \"{}\".", topic.name))
             }
+            (_, Fact::Network(NetworkFact::ClientThrottled { client, .. })) => Some(format!(
+                "{} throttles {}, because the client exceeds its quota.",
+                self.name(first.process),
+                self.name(*client)
+            )),
             (_, Fact::Network(NetworkFact::AccessDenied { client, denial, .. })) => {
                 Some(format!("{} denies a request from {}: {denial}.", self.name(first.process), self.name(*client)))
             }

@@ -167,6 +167,7 @@ impl StepInputs<'_> {
                 NetworkFact::AccessDenied { is_repeated: false, .. }
                 | NetworkFact::LoginRefused { is_repeated: false, .. }
                 | NetworkFact::TokenRefused { is_repeated: false, .. }
+                | NetworkFact::ClientThrottled { is_repeated: false, .. }
                 | NetworkFact::CertificateRefused { is_repeated: false, .. },
             ) => StepKind::Error,
             _ => return None,

@@ -83,7 +83,7 @@ fn name(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaVie
 /// Returns whether the replica belongs to a set of brokers in the committed metadata, such as the ISR.
 fn is_among(ctx: &LaneContext<'_>, replica: &ReplicaView, set: impl Fn(&PartitionFacts) -> BrokerSet) -> bool {
     let truth = ctx.partition.committed.as_deref();
-    replica.broker.0 <= BrokerSet::MAX && truth.is_some_and(|truth| set(truth).contains(replica.broker))
+    truth.is_some_and(|truth| set(truth).contains(replica.broker))
 }
 
 fn mark(ctx: &LaneContext<'_>, replica: &ReplicaView) -> (char, Style) {

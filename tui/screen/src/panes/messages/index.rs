@@ -224,6 +224,8 @@ impl IndexBuilder<'_> {
             | NetworkFact::ClientAuthenticated { .. }
             | NetworkFact::LoginRefused { .. }
             | NetworkFact::TokenRefused { .. }
+            | NetworkFact::ConnectionForgotten { .. }
+            | NetworkFact::ClientThrottled { .. }
             | NetworkFact::AccessDenied { .. }
             | NetworkFact::CertificateRefused { .. } => {}
         }
