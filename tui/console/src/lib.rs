@@ -25,6 +25,8 @@ pub mod perfetto;
 pub mod position;
 #[cfg(not(target_family = "wasm"))]
 pub mod problem;
+#[cfg(not(target_family = "wasm"))]
+pub mod progress;
 pub mod remote;
 #[cfg(not(target_family = "wasm"))]
 pub mod run;

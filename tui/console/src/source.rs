@@ -309,7 +309,8 @@ pub fn seeds(text: &str) -> Result<std::ops::Range<u64>, String> {
     }
 }
 
-fn setting(text: &str) -> Result<(String, String), String> {
+/// Parses the argument of `--set`.
+pub fn setting(text: &str) -> Result<(String, String), String> {
     let (key, value) = text.split_once('=').ok_or_else(|| format!("invalid setting `{text}`: expected KEY=VALUE"))?;
     // Settings are repeated in reports and in results files.
     let value = if known::is_password(key.trim()) { known::HIDDEN } else { value.trim() };

@@ -9,7 +9,7 @@ A run is determined by its scenario and its seed, so every failure can be replay
 
 /// The sections of the help text, each with a heading and the names and summaries of its commands. A command's full help comes from
 /// the doc comment of its type.
-const TASKS: [(&str, &[(&str, &str)]); 7] = [
+const TASKS: [(&str, &[(&str, &str)]); 8] = [
     (
         "Learn Kafka",
         &[
@@ -27,6 +27,13 @@ const TASKS: [(&str, &[(&str, &str)]); 7] = [
             ("watch", "Step through a run in the terminal, forward and backward"),
             ("open", "Step through a run in the browser"),
             ("schema", "Print the JSON Schema of the scenario format"),
+        ],
+    ),
+    (
+        "Test your cluster's configuration",
+        &[
+            ("audit", "Find out whether a configuration can lose data"),
+            ("import", "Write a scenario from the configuration files of your cluster"),
         ],
     ),
     (

@@ -1,5 +1,6 @@
 //! The command-line interface, with one module for each command.
 
+mod audit;
 mod book;
 mod check;
 mod diff;
@@ -8,6 +9,7 @@ mod explain;
 mod explore;
 mod export;
 mod help;
+mod import;
 mod learn;
 mod merge;
 mod museum;
@@ -44,6 +46,8 @@ enum ProgramCommand {
     Open(open::Open),
     Explain(explain::Explain),
     Export(export::Export),
+    Import(import::Import),
+    Audit(audit::Audit),
     Explore(explore::Explore),
     Merge(merge::Merge),
     Shrink(shrink::Shrink),
@@ -90,11 +94,13 @@ impl ProgramCommand {
             | Self::Explain(_)
             | Self::Export(_)
             | Self::Dump(_)
+            | Self::Import(_)
             | Self::Book(_)
             | Self::Schema
             | Self::Completions { .. } => OnClosedPipe::Succeed,
             Self::Run(_)
             | Self::Explore(_)
+            | Self::Audit(_)
             | Self::Merge(_)
             | Self::Shrink(_)
             | Self::Museum(_)
@@ -130,6 +136,8 @@ pub(crate) fn run() -> ExitCode {
         Some(ProgramCommand::Open(command)) => command.execute(),
         Some(ProgramCommand::Explain(command)) => command.execute(),
         Some(ProgramCommand::Export(command)) => command.execute(),
+        Some(ProgramCommand::Import(command)) => command.execute(),
+        Some(ProgramCommand::Audit(command)) => command.execute(),
         Some(ProgramCommand::Explore(command)) => command.execute(),
         Some(ProgramCommand::Merge(command)) => command.execute(),
         Some(ProgramCommand::Shrink(command)) => command.execute(),

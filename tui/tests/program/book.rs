@@ -230,6 +230,8 @@ fn every_command_shown_is_accepted() {
         let command = command.replace("book --open", "book");
         // These commands would wait for clients or for a browser.
         let command = if command.starts_with("serve") || command == "open" { format!("{command} --help") } else { command };
+        // The text names these commands without the files that they require.
+        let command = if command == "audit" || command == "import" { format!("{command} --help") } else { command };
         // `test` would run a program that may not be installed.
         let command = match command.strip_prefix("test").map(|options| options.split_once(" -- ").map_or(options, |(own, _)| own)) {
             Some(options) => format!("test{options} --help"),

@@ -72,7 +72,7 @@ impl Directory {
     }
 
     /// Checks that a command line is rejected with `message` before it prints anything else.
-    fn rejects(&self, line: &str, message: &str) {
+    pub(super) fn rejects(&self, line: &str, message: &str) {
         let (status, printed) = self.run(line);
         let printed = printed.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(status == 2 && printed.starts_with("error: ") && printed.contains(message), "{line}: {printed}");

@@ -3,6 +3,7 @@
 //! The tests share one binary because Cargo links each test binary separately and runs the binaries sequentially.
 
 mod application;
+mod audit;
 mod binary;
 mod book;
 mod command_line;
@@ -10,6 +11,7 @@ mod control_api;
 mod files;
 mod former_names;
 mod histories;
+mod import;
 mod learn;
 mod open;
 mod passwords;

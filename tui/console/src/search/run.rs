@@ -1,7 +1,6 @@
 //! Runs a scenario with many seeds, and reports progress and failures while the search continues.
 
 use std::collections::BTreeMap;
-use std::io::{IsTerminal as _, Write as _};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,6 +21,7 @@ use super::results::{Head, of_batch, of_failure};
 use crate::files::{CommandPaths, create, quoted, replace};
 use crate::output;
 use crate::problem::{ExitVerdict, Problem};
+use crate::progress::ProgressBar;
 use crate::source::Changes;
 use crate::stopwatch::Stopwatch;
 
@@ -77,7 +77,7 @@ impl SeedSearch<'_> {
         let Self { scenario, plan, repeat, .. } = self;
         let mut file = self.results.map(|path| ResultsFile::open(path, head)).transpose()?;
         let former = file.as_mut().map(ResultsFile::take_former).unwrap_or_default();
-        let bar = Bar::new(!self.json, plan.count());
+        let bar = ProgressBar::new(!self.json);
         let started = Stopwatch::start();
         // After the first Ctrl-C, the runs in progress finish and the results so far are printed. A second Ctrl-C exits
         // immediately.
@@ -91,7 +91,7 @@ impl SeedSearch<'_> {
         let mut saved = Ok(());
         // The text report names only the worst run of each kind, but the JSON output lists every run.
         let mut batch = tribunal::Trial::of(scenario).condensed(!self.json).run_plan(plan, &former.done, &mut |batch, last| {
-            bar.show(former.seeds + batch.seeds, former.failed + batch.failed);
+            bar.show(former.seeds + batch.seeds, plan.count(), &format!("seeds, {} failed", former.failed + batch.failed));
             for failure in &last.failures {
                 written = std::mem::replace(&mut written, Ok(())).and_then(|()| stream.add(&of_failure(failure, repeat)));
             }
@@ -230,35 +230,5 @@ impl Stream {
 
     fn write(&self, text: &str) -> Result<(), Problem> {
         if self.is_enabled { output::line(text) } else { Ok(()) }
-    }
-}
-
-/// A progress bar on standard error. The bar is shown only if standard error is a terminal.
-struct Bar {
-    shown: bool,
-    total: u64,
-}
-
-impl Bar {
-    fn new(is_enabled: bool, total: u64) -> Self {
-        Self { shown: is_enabled && std::io::stderr().is_terminal(), total }
-    }
-
-    fn show(&self, done: u64, failed: u64) {
-        if !self.shown {
-            return;
-        }
-        let width = 40;
-        let filled = usize::try_from(done * width / self.total.max(1)).unwrap_or(0);
-        let bar: String = (0..usize::try_from(width).unwrap_or(0)).map(|column| if column < filled { '█' } else { '·' }).collect();
-        let mut out = std::io::stderr().lock();
-        let _ = write!(out, "\r{bar} {done}/{} seeds, {failed} failed ", self.total);
-        let _ = out.flush();
-    }
-
-    fn clear(&self) {
-        if self.shown {
-            let _ = write!(std::io::stderr().lock(), "\r\x1b[K");
-        }
     }
 }

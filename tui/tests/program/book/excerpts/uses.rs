@@ -2,6 +2,8 @@
 
 use super::{Excerpt, excerpt, line};
 
+const AUDIT: &str = "audit book/scenarios/server.properties book/scenarios/shop.properties book/scenarios/topics.txt --only broker-crash,power-loss";
+
 pub const USES: &[Excerpt] = &[
     // When to use Kafka
     excerpt(
@@ -32,7 +34,15 @@ pub const USES: &[Excerpt] = &[
     ),
     excerpt("now-truncation.txt", "museum r1", &[("original … truncation=kip-101", "leader-completeness")]),
     excerpt("now-idle.txt", "run 10-join-storm --long", &[("Partitions of group cooperative", "Partitions of group reconciled")]),
+    // Audit your configuration
+    excerpt("audit-table.txt", AUDIT, &[("Audit of", "All machines lose power ")]),
+    excerpt("audit-fix.txt", AUDIT, &[("A broker crashes: writes stopped", "--only broker-crash --set")]),
     // Replay your outage
+    excerpt(
+        "outage-import.txt",
+        "import book/scenarios/server.properties book/scenarios/shop.properties book/scenarios/topics.txt",
+        &[("# Used", "The cluster has 3 brokers"), ("[cluster]", "load = ")],
+    ),
     excerpt(
         "outage-run.txt",
         "run book/scenarios/outage.toml --long",

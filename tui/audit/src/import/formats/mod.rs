@@ -1,0 +1,119 @@
+//! Reads the input files, and detects the kind of each file from its contents.
+
+mod compose;
+mod describe;
+mod properties;
+mod spring;
+mod strimzi;
+mod yaml;
+
+use std::io::{ErrorKind, Read};
+use std::path::{Path, PathBuf};
+
+use tribunal::config::Release;
+use tribunal_console::problem::Problem;
+
+use super::inventory::{Inventory, Place};
+use super::notes::Notes;
+use super::variables::Variables;
+
+/// The maximum size of an input file.
+pub const FILE_BYTES_MAX: u64 = 16 << 20;
+
+const KINDS: &str = "expected server.properties, a client's .properties, the output of `kafka-topics.sh --describe` or \
+                     `kafka-configs.sh --describe`, a Compose file, Strimzi resources, or Spring's application.yml or .properties";
+
+/// Returns whether a command-line argument names a scenario rather than a configuration file.
+#[must_use]
+pub fn is_scenario(path: &Path) -> bool {
+    let is_built_in = !path.exists() && path.to_str().is_some_and(|name| tribunal::scenario::embedded(name).is_some());
+    is_built_in || has_extension(path, &["toml"])
+}
+
+fn has_extension(path: &Path, extensions: &[&str]) -> bool {
+    path.extension().is_some_and(|own| extensions.iter().any(|extension| own.eq_ignore_ascii_case(extension)))
+}
+
+pub(super) fn read_all(files: &[PathBuf], variables: &Variables) -> Result<Inventory, Problem> {
+    let mut inventory = Inventory::default();
+    let mut applications = spring::Applications::default();
+    let mut resources = Vec::new();
+    let mut seen = std::collections::BTreeSet::new();
+    for path in files.iter().filter(|path| seen.insert(std::fs::canonicalize(path).unwrap_or_else(|_| PathBuf::clone(path)))) {
+        let file = Place { file: path.display().to_string().into(), line: 1 };
+        if is_scenario(path) {
+            let help = "pass a scenario alone to `tribunal audit` or `tribunal run`";
+            return Err(Problem::with_help(format!("{} is a scenario, not a configuration file of Kafka", file.file), help));
+        }
+        let text = load(path)?;
+        let kind = if describe::is_description(&text) && !has_extension(path, &["yml", "yaml"]) {
+            describe::read(&text, &file, &mut inventory)?
+        } else if has_extension(path, &["yml", "yaml", "json"]) || yaml::looks_like_yaml(&text) {
+            let documents = yaml::parse(&text, &file)?;
+            if documents.iter().any(compose::is_compose) {
+                compose::read(&documents, path, &file, variables, &mut inventory)?
+            } else if documents.iter().any(strimzi::is_resource) {
+                resources.extend(documents.into_iter().map(|document| (document, file.clone())));
+                "Strimzi resources"
+            } else {
+                applications.add(path, &file, documents.iter().map(|document| yaml::flatten(document, &file)).collect())?
+            }
+        } else {
+            let entries = properties::parse(&text, &file)?;
+            if entries.iter().any(|entry| spring::is_spring_key(&entry.key)) {
+                applications.add(path, &file, properties::documents(&text, entries))?
+            } else {
+                properties::read(&entries, &file, variables, &mut inventory)?
+            }
+        };
+        inventory.notes.add_file(&file, kind);
+    }
+    strimzi::read(&resources, variables, &mut inventory)?;
+    applications.read(variables, &mut inventory)?;
+    Ok(inventory)
+}
+
+fn unknown_kind(file: &Place, why: &str) -> Problem {
+    Problem::with_help(format!("{}: the kind of this file is unknown: {why}", file.file), KINDS)
+}
+
+/// Reads a text file and converts its line endings. A file that is not UTF-8 or UTF-16 is read as ISO 8859-1, as Java does.
+fn load(path: &Path) -> Result<String, Problem> {
+    let wrong = |why: &str, help: &str| Problem::with_help(format!("{}: {why}", path.display()), help);
+    if path.is_dir() {
+        return Err(wrong("this path is a directory", "pass the files in the directory"));
+    }
+    let mut bytes = Vec::new();
+    let opened = match tribunal_console::source::built_in(path) {
+        Some(contents) => Ok(Box::new(contents) as Box<dyn Read>),
+        None => std::fs::File::open(path).map(|file| Box::new(file) as Box<dyn Read>),
+    };
+    let read = opened.and_then(tribunal::encoding::decode).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
+    match read {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Err(wrong("no such file", "check the path")),
+        Err(error) => return Err(Problem::new(format!("cannot read {}: {error}", path.display()))),
+        Ok(_) if bytes.len() as u64 > FILE_BYTES_MAX => {
+            return Err(wrong("the file is larger than 16 MiB", "split the file, or describe fewer topics"));
+        }
+        Ok(_) if bytes.contains(&0) => return Err(wrong("this is not a text file", KINDS)),
+        Ok(_) => {}
+    }
+    let text = String::from_utf8(bytes).unwrap_or_else(|error| error.as_bytes().iter().copied().map(char::from).collect());
+    // Text that was copied from a web page often has no-break spaces, and some Windows tools end a file with Ctrl-Z.
+    let text = text.replace("\r\n", "\n").replace('\r', "\n").replace('\u{a0}', " ").replace(['\u{1a}', '\u{feff}'], "");
+    // Output that was saved from a terminal can contain color codes. An unfinished code must not hide the following lines.
+    let text: String = text.split_inclusive('\n').flat_map(anstream::adapter::strip_str).collect();
+    if text.trim().is_empty() { Err(wrong("the file is empty", KINDS)) } else { Ok(text) }
+}
+
+/// Returns the simulated release that is closest to a Kafka version such as `3.7.1`.
+fn release_of(version: &str, place: &Place, notes: &mut Notes) -> Option<Release> {
+    let mut numbers = version.trim_start_matches('v').split(['.', '-']).map(str::parse::<u8>);
+    let (major, minor) = (numbers.next()?.ok()?, numbers.next()?.ok()?);
+    let wanted = Release { major, minor };
+    let release = Release::ALL.iter().rfind(|release| **release <= wanted).or(Release::ALL.first()).copied()?;
+    if release != wanted {
+        notes.assume(format!("{}: Kafka {wanted} behaves like {release}, which is the closest simulated release.", place.file));
+    }
+    Some(release)
+}

@@ -1,0 +1,114 @@
+//! What the files say, before it is merged and validated.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::rc::Rc;
+
+use tribunal::config::{Owner, Release};
+use tribunal_console::problem::Problem;
+
+use super::notes::Notes;
+
+/// A line in an input file.
+#[derive(Clone, Debug)]
+pub(super) struct Place {
+    pub file: Rc<str>,
+    pub line: usize,
+}
+
+impl Place {
+    pub fn at(&self, line: usize) -> Self {
+        Self { file: Rc::clone(&self.file), line }
+    }
+
+    pub fn error(&self, message: impl fmt::Display, help: impl Into<String>) -> Problem {
+        Problem::with_help(format!("{self}: {message}"), help)
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.file, self.line)
+    }
+}
+
+/// A Kafka configuration key and its value.
+#[derive(Clone, Debug)]
+pub(super) struct Entry {
+    pub key: String,
+    pub value: String,
+    pub place: Place,
+    /// The name of the placeholder whose default supplied the value.
+    pub default_of: Option<String>,
+}
+
+impl Entry {
+    pub fn new(key: &str, value: &str, place: Place) -> Self {
+        Self { key: key.to_owned(), value: value.trim().to_owned(), place, default_of: None }
+    }
+
+    /// Returns this entry under another key.
+    pub fn named(&self, key: &str) -> Self {
+        Self { key: key.to_owned(), ..self.clone() }
+    }
+}
+
+/// Returns the entry for `key`. As in Java, the last of several entries wins.
+pub(super) fn last<'e>(entries: &'e [Entry], key: &str) -> Option<&'e Entry> {
+    entries.iter().rfind(|entry| entry.key == key)
+}
+
+/// The static configuration of one broker or controller.
+#[derive(Clone, Debug)]
+pub(super) struct ServerFile {
+    pub config: Vec<Entry>,
+    pub release: Option<Release>,
+    /// Whether the file lists all servers of the cluster, as a Compose file or a Strimzi resource does.
+    pub is_in_full_list: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct TopicFile {
+    pub name: String,
+    pub place: Place,
+    pub partitions: Option<Entry>,
+    pub replication_factor: Option<Entry>,
+    /// The replicas of each partition, with the preferred leader first.
+    pub assignment: BTreeMap<u32, Vec<u32>>,
+    pub config: Vec<Entry>,
+}
+
+impl TopicFile {
+    pub fn new(name: &str, place: Place) -> Self {
+        let name = name.to_owned();
+        Self { name, place, partitions: None, replication_factor: None, assignment: BTreeMap::new(), config: Vec::new() }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct ClientFile {
+    pub owner: Owner,
+    pub place: Place,
+    pub config: Vec<Entry>,
+    /// The value of `processing.commit` for a consumer whose framework commits the offsets.
+    pub commit: Option<&'static str>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Inventory {
+    pub servers: Vec<ServerFile>,
+    /// The dynamic configuration of one broker, or of all brokers.
+    pub dynamic: Vec<(Option<u32>, Vec<Entry>)>,
+    pub topics: Vec<TopicFile>,
+    pub clients: Vec<ClientFile>,
+    /// The quotas of each entity. The entity is written as in an `[[admin]]` command.
+    pub quotas: Vec<(String, Vec<Entry>)>,
+    pub notes: Notes,
+}
+
+impl Inventory {
+    pub fn entries(&self) -> impl Iterator<Item = &Entry> {
+        let of_servers = self.servers.iter().map(|server| &server.config).chain(self.dynamic.iter().map(|(_, config)| config));
+        self.clients.iter().map(|client| &client.config).chain(of_servers).flatten()
+    }
+}

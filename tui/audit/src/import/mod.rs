@@ -1,0 +1,78 @@
+//! Turns the configuration files of a real cluster into a scenario.
+//!
+//! The readers in `formats` collect servers, topics and clients in an `Inventory`, where every value keeps its file and line.
+//! `cluster`, `topics` and `clients` then merge the inventory, reject contradictions and fill the gaps, and each of them writes its
+//! part of the scenario. Every decision is recorded in the [`Notes`].
+//!
+//! Invariant: a value reaches the scenario or a message only if the simulator models its key, and no such key holds a secret. An
+//! error never quotes a line of the input.
+
+mod clients;
+mod cluster;
+mod formats;
+mod inventory;
+mod notes;
+mod servers;
+mod settings;
+mod topics;
+mod variables;
+
+use std::path::PathBuf;
+
+use tribunal::config::Release;
+use tribunal::scenario::Scenario;
+use tribunal_console::problem::Problem;
+
+pub use formats::{FILE_BYTES_MAX, is_scenario};
+pub use notes::Notes;
+
+/// What the user states in addition to the files.
+#[derive(Clone, Debug, Default)]
+pub struct ImportOptions {
+    /// The number of brokers, if the files describe only some of them.
+    pub brokers: Option<u16>,
+    /// The Kafka release, which overrides the release in the files.
+    pub kafka: Option<Release>,
+    /// The values of placeholders such as `${NAME}`.
+    pub variables: Vec<(String, String)>,
+}
+
+/// The result of an import.
+#[derive(Clone, Debug)]
+pub struct Imported {
+    /// The text of the scenario, which starts with the notes as a comment.
+    pub text: String,
+    pub notes: Notes,
+}
+
+/// Imports configuration files. The kind of each file is detected from its contents.
+pub fn import(files: &[PathBuf], options: &ImportOptions) -> Result<Imported, Problem> {
+    let mut inventory = formats::read_all(files, &variables::Variables::new(&options.variables))?;
+    let mut notes = std::mem::take(&mut inventory.notes);
+    let cluster = cluster::resolve(&inventory, options, &mut notes)?;
+    let topics = topics::resolve(&inventory, &cluster, &mut notes)?;
+    let clients = clients::text(&inventory, &topics, &mut notes)?;
+    let text = format!(
+        "{}\nname = \"imported\"\nedition = 2\nprofile = \"kafka\"                      # Kafka's real timeouts\nduration = \"3min\"\n\n\
+         {}{}{clients}{}",
+        notes.as_comment(),
+        cluster.text(),
+        topics::text(&topics),
+        fault_example(&topics),
+    );
+    // Each value has been validated on its own, so a remaining error is a conflict between several settings.
+    Scenario::read(&text, "imported").map_err(|error| {
+        let culprit = inventory.entries().find(|entry| error.message.starts_with(&format!("`{}`", entry.key)));
+        let place = culprit.map_or_else(|| "the imported settings are invalid".to_owned(), |entry| entry.place.to_string());
+        Problem::with_help(format!("{place}: {}", error.message), error.help.as_deref().unwrap_or("correct one of the settings"))
+    })?;
+    Ok(Imported { text, notes })
+}
+
+fn fault_example(topics: &[topics::ImportedTopic]) -> String {
+    let topic = topics.first().map_or("", |topic| &topic.name);
+    format!(
+        "\n# To replay an outage, describe it as one or more faults. For example:\n# [[faults]]\n# at = \"60s\"\n\
+         # shutdown = \"leader({topic}-0)\"\n# restart-after = \"70s\"\n"
+    )
+}

@@ -1,0 +1,128 @@
+//! The list of what an import used, what has no effect on the simulation, and what it assumed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tribunal::event::counted;
+use tribunal_console::output::in_line;
+use tribunal_console::text::wrapped;
+
+use super::inventory::{Entry, Place};
+
+/// The width of the notes, without the comment marker.
+const COLUMNS: i32 = 110;
+/// The maximum number of names that are listed for one file, and the maximum number of assumptions that are printed.
+const LISTED_MAX: usize = 60;
+
+#[derive(Clone, Debug, Default)]
+pub struct Notes {
+    /// The notes about each file, by file name.
+    files: BTreeMap<String, FileNotes>,
+    assumed: Vec<String>,
+    is_assumed: BTreeSet<String>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct FileNotes {
+    kind: &'static str,
+    used: BTreeSet<String>,
+    no_effect: BTreeSet<String>,
+    /// The lines whose keys are not shown, because they may be a part of a password or a private key.
+    unnamed: BTreeSet<usize>,
+}
+
+impl FileNotes {
+    fn no_effect(&self) -> Vec<String> {
+        let unnamed = (!self.unnamed.is_empty()).then(|| counted(self.unnamed.len(), "other setting"));
+        self.no_effect.difference(&self.used).cloned().chain(unnamed).collect()
+    }
+}
+
+/// Returns whether a key is safe to print. A broken continuation line can turn a part of a secret into a key.
+pub(super) fn is_printable_key(key: &str) -> bool {
+    let is_word = |word: &str| {
+        word.len() <= 24 && word.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'-' || byte.is_ascii_digit())
+    };
+    key.contains('.') && key.len() <= 120 && key.split(['.', '_']).all(is_word)
+}
+
+impl Notes {
+    fn of(&mut self, place: &Place) -> &mut FileNotes {
+        self.files.entry(place.file.to_string()).or_default()
+    }
+
+    pub(super) fn add_file(&mut self, place: &Place, kind: &'static str) {
+        self.of(place).kind = kind;
+    }
+
+    pub(super) fn used(&mut self, place: &Place, what: &str) {
+        self.of(place).used.insert(what.to_owned());
+    }
+
+    /// Lists something other than a setting, such as a service, as having no effect.
+    pub(super) fn ignored(&mut self, place: &Place, what: String) {
+        self.of(place).no_effect.insert(what);
+    }
+
+    /// Lists a setting as having no effect. The setting's value is never stored.
+    pub(super) fn no_effect(&mut self, entry: &Entry, is_kafka_key: bool) {
+        if is_kafka_key || is_printable_key(&entry.key) {
+            self.ignored(&entry.place, entry.key.clone());
+        } else {
+            self.unrelated(&entry.place);
+        }
+    }
+
+    /// Counts a setting that has nothing to do with Kafka.
+    pub(super) fn unrelated(&mut self, place: &Place) {
+        self.of(place).unnamed.insert(place.line);
+    }
+
+    pub(super) fn assume(&mut self, sentence: impl Into<String>) {
+        let sentence = in_line(&sentence.into()).into_owned();
+        if self.is_assumed.insert(sentence.clone()) {
+            self.assumed.push(sentence);
+        }
+    }
+
+    /// Returns the assumptions as complete sentences.
+    #[must_use]
+    pub fn assumed(&self) -> &[String] {
+        &self.assumed
+    }
+
+    /// Returns the three lists as lines of text.
+    #[must_use]
+    pub fn lines(&self) -> Vec<String> {
+        let listed = |names: Vec<String>| {
+            let rest = names.len().checked_sub(LISTED_MAX + 1).map(|rest| format!("and {} more", rest + 1));
+            names.into_iter().take(LISTED_MAX).chain(rest).collect::<Vec<_>>()
+        };
+        let used = self.files.iter().map(|(name, file)| {
+            let names =
+                if file.used.is_empty() { "nothing".to_owned() } else { listed(file.used.iter().cloned().collect()).join(", ") };
+            format!("{name} ({}): {names}", file.kind)
+        });
+        let no_effect = self.files.iter().map(|(name, file)| (name, file.no_effect())).filter(|(_, names)| !names.is_empty());
+        let no_effect = no_effect.map(|(name, names)| format!("{name}: {}", listed(names).join(", ")));
+        let sections = [
+            ("Used", used.collect()),
+            ("No effect on the simulation", no_effect.collect()),
+            ("Assumed", listed(self.assumed.clone())),
+        ];
+        sections.into_iter().filter(|(_, items)| !items.is_empty()).flat_map(|(title, items)| section(title, &items)).collect()
+    }
+
+    pub(super) fn as_comment(&self) -> String {
+        let title = ["This scenario was written by `tribunal import`.".to_owned(), String::new()];
+        title.into_iter().chain(self.lines()).map(|line| format!("{}\n", format!("# {line}").trim_end())).collect()
+    }
+}
+
+/// Formats a title and a list whose items are wrapped.
+fn section(title: &str, items: &[String]) -> Vec<String> {
+    let item = |item: &String| {
+        let lines = wrapped(&in_line(item), COLUMNS).into_iter().enumerate();
+        lines.map(|(index, line)| format!("  {} {line}", if index == 0 { '-' } else { ' ' })).collect::<Vec<_>>()
+    };
+    [title.to_owned()].into_iter().chain(items.iter().flat_map(item)).collect()
+}

@@ -1,0 +1,258 @@
+//! Decides which configuration keys reach the scenario, and validates their values.
+
+use std::collections::BTreeMap;
+
+use tribunal::config::{
+    BrokerConfig, ConfigError, ConsumerConfig, Hint, Lookup, Owner, ProducerConfig, Profile, TopicConfig, known,
+};
+use tribunal_console::problem::Problem;
+
+use super::inventory::Entry;
+use super::notes::{Notes, is_printable_key};
+use super::variables::{Placeholder, placeholder_in};
+
+/// The simulated keys that concern authentication and authorization, which an import leaves out.
+const SECURITY: [&str; 5] = [
+    "authorizer.class.name",
+    "super.users",
+    "allow.everyone.if.no.acl.found",
+    "connections.max.reauth.ms",
+    "connection.failed.authentication.delay.ms",
+];
+
+/// The keys whose values are arbitrary names. Any name gives the same result.
+const NAMES: [&str; 4] = ["group.id", "group.instance.id", "transactional.id", "client.rack"];
+
+/// The validated settings of a server, a topic or a client. A broker's topic default is stored under the name of the topic key, so
+/// that `log.retention.hours` and `log.retention.ms` are recognized as the same setting.
+pub(super) type Settings = BTreeMap<&'static str, Setting>;
+
+#[derive(Clone, Debug)]
+pub(super) struct Setting {
+    pub entry: Entry,
+    /// The value in a form that can be compared.
+    pub canonical: String,
+}
+
+/// Validates the keys that the simulator models, and lists all other keys as having no effect.
+pub(super) fn accept(owner: Owner, entries: &[Entry], notes: &mut Notes) -> Result<Settings, Problem> {
+    let latest: BTreeMap<&str, &Entry> = entries.iter().map(|entry| (entry.key.as_str(), entry)).collect();
+    let mut accepted = Vec::new();
+    for entry in entries {
+        let rank = owner.synonyms().iter().position(|synonym| synonym.server == entry.key);
+        let synonym = rank.and_then(|rank| owner.synonyms().get(rank));
+        let name = owner.keys().iter().map(|key| key.name).find(|name| *name == entry.key).or(synonym.map(|synonym| synonym.topic));
+        let is_single_directory = entry.key == "log.dirs" && !entry.value.contains(',');
+        let Some(name) = name.filter(|name| !SECURITY.contains(name) && !is_single_directory) else {
+            list_unused(owner, entry, notes);
+            continue;
+        };
+        if let Some(winner) = latest.get(entry.key.as_str()).filter(|winner| !std::ptr::eq(**winner, entry)) {
+            if winner.value != entry.value {
+                notes.assume(format!("{}: `{}` is set again at {}, and that value applies.", entry.place, entry.key, winner.place));
+            }
+            continue;
+        }
+        let (checked_as, factor) = synonym.map_or((owner, 1), |synonym| (Owner::Topic, synonym.factor));
+        accepted.extend(validate(checked_as, name, factor, entry, notes)?.map(|setting| (rank, name, setting)));
+        notes.used(&entry.place, &entry.key);
+    }
+    // The later synonym takes precedence, as `log.retention.ms` does over `log.retention.hours`.
+    accepted.sort_by_key(|(rank, ..)| *rank);
+    Ok(accepted.into_iter().map(|(_, name, setting)| (name, setting)).collect())
+}
+
+fn list_unused(owner: Owner, entry: &Entry, notes: &mut Notes) {
+    let Entry { key, place, .. } = entry;
+    let is_known = owner.names().any(|name| name == key);
+    notes.no_effect(entry, is_known);
+    if key == "authorizer.class.name" && !entry.value.is_empty() {
+        notes.assume("Every client is authenticated and has the permissions that it needs, because ACLs are not imported.");
+    }
+    if is_known && !known::is_password(key) && matches!(placeholder_in(&entry.value), Some(Placeholder::Variable(_))) {
+        let sentence = format!("`{key}` has an unresolved placeholder. The key has no effect, so it needs no value.");
+        if !notes.assumed().iter().take(200).any(|known| known.starts_with(&*place.file) && known.ends_with(&sentence)) {
+            notes.assume(format!("{place}: {sentence}"));
+        }
+    }
+    // The search for a similar key is slow, so a file with thousands of foreign keys gets no more hints than a reader can use.
+    if is_known || !is_printable_key(&key.to_lowercase()) || notes.assumed().len() > 200 {
+        return;
+    }
+    let is_simulated = |name: &str| matches!(owner.lookup(name), Lookup::Modelled(_) | Lookup::TopicDefault(_));
+    let lowercase = key.to_lowercase();
+    let meant = match owner.lookup(&lowercase) {
+        Lookup::Unknown(Hint::ServerName(name) | Hint::TopicName(name)) => name,
+        Lookup::Unknown(Hint::Nearest(name)) if is_typo(&lowercase, name) => name,
+        _ => &lowercase,
+    };
+    if is_simulated(meant) {
+        notes.assume(format!(
+            "{place}: `{key}` is ignored, because Kafka has no such {} key. Did you mean `{meant}`?",
+            owner.word()
+        ));
+    }
+}
+
+/// Returns whether two keys differ only in a few adjacent letters. Keys of plugins and older releases can also resemble a key.
+fn is_typo(key: &str, name: &str) -> bool {
+    let same_start = key.bytes().zip(name.bytes()).take_while(|(one, other)| one == other).count();
+    let same_end = key.bytes().rev().zip(name.bytes().rev()).take_while(|(one, other)| one == other).count();
+    key.len().max(name.len()).saturating_sub(same_start + same_end) <= 2
+}
+
+/// Returns the error for a value that still has a placeholder.
+pub(super) fn unresolved(entry: &Entry) -> Option<Problem> {
+    let Entry { key, place, .. } = entry;
+    Some(match placeholder_in(&entry.value)? {
+        Placeholder::Variable(name) => place.error(
+            format!("`{key}` has the unresolved placeholder ${{{name}}}"),
+            format!("pass its value with --var {name}=VALUE"),
+        ),
+        Placeholder::Template => place.error(
+            format!("`{key}` has a placeholder instead of a value"),
+            "render the template, or write the value into the file",
+        ),
+    })
+}
+
+/// Parses a count, such as the number of partitions or replicas.
+pub(super) fn count(entry: &Entry, notes: &mut Notes) -> Result<u32, Problem> {
+    note_default(entry, notes);
+    let wrong = || entry.place.error(format!("`{}` is not a positive integer", entry.key), "correct the value");
+    entry.value.parse().ok().filter(|count| *count > 0).ok_or_else(|| unresolved(entry).unwrap_or_else(wrong))
+}
+
+fn note_default(entry: &Entry, notes: &mut Notes) {
+    if let Some(name) = &entry.default_of {
+        notes.assume(format!(
+            "{}: `{}` has the default of ${{{name}}}. Use --var {name}=VALUE for another value.",
+            entry.place, entry.key
+        ));
+    }
+}
+
+/// Validates the value of the key `name`. `factor` converts the entry's unit to the unit of that key. Returns `None` if the
+/// simulator must use its default instead.
+fn validate(owner: Owner, name: &'static str, factor: u64, entry: &Entry, notes: &mut Notes) -> Result<Option<Setting>, Problem> {
+    let mut entry = entry.clone();
+    let (key, place) = (entry.key.clone(), entry.place.clone());
+    if NAMES.contains(&name) || name == "log.dirs" {
+        entry.value = match name {
+            "log.dirs" => {
+                (1..=entry.value.split(',').count().min(8)).map(|disk| format!("/disk{disk}")).collect::<Vec<_>>().join(",")
+            }
+            _ if placeholder_in(&entry.value).is_some() => "example".to_owned(),
+            _ => entry.value,
+        };
+    } else if let Some(problem) = unresolved(&entry) {
+        return Err(problem);
+    } else {
+        note_default(&entry, notes);
+    }
+    let row = known::rows(owner).find(|row| row.name == name);
+    if entry.value.is_empty() && name != "cleanup.policy" {
+        notes.assume(format!("{place}: `{key}` is empty, so its default applies."));
+        return Ok(None);
+    }
+    let mut value = entry.value.clone();
+    if let (Ok(number), Some((low, high))) = (value.parse::<i64>(), owner.range(name)) {
+        let scaled = number.saturating_mul(i64::try_from(factor).unwrap_or(1));
+        let kafka_low = row.and_then(|row| row.range.strip_prefix('[')?.split(',').next()?.parse::<i64>().ok());
+        // The simulator has a narrower range than Kafka for a few keys. For example, it needs a backoff of at least 1 ms.
+        let is_valid_in_kafka = scaled <= high && (kafka_low.is_none_or(|least| scaled >= least) || low == -1);
+        value = if is_valid_in_kafka { scaled.max(low) } else { scaled }.to_string();
+        if is_valid_in_kafka && scaled < low {
+            let in_same_unit = owner.range(name).and(Owner::Broker.synonyms().iter().rfind(|it| it.topic == name && factor > 1));
+            (entry.key, entry.value) = (in_same_unit.map_or(key.clone(), |synonym| synonym.server.to_owned()), value.clone());
+            if low != -1 {
+                notes.assume(format!("{place}: `{key}` is {low}, which is the lowest value that the simulator supports."));
+            }
+        }
+    }
+    let parsed = canonical(owner, name, &value).or_else(|why| {
+        // Kafka ignores the case of booleans and of most words.
+        entry.value = entry.value.to_lowercase();
+        canonical(owner, name, &entry.value).map_err(|_| why)
+    });
+    match parsed {
+        Ok(canonical) => Ok(Some(Setting { entry, canonical })),
+        Err(_) if name.ends_with(".class") || name.contains("assign") => {
+            notes.assume(format!(
+                "{place}: `{key}` has its default, because the simulator cannot run the class that the file names."
+            ));
+            Ok(None)
+        }
+        Err(why) if value.contains('#') => Err(place.error(
+            format!("`{key}` is invalid: {why}"),
+            "move the comment to a separate line, because Kafka reads it as a part of the value",
+        )),
+        Err(why) => Err(place.error(format!("`{key}` is invalid: {why}"), "correct the value, which Kafka would also reject")),
+    }
+}
+
+fn canonical(owner: Owner, key: &str, value: &str) -> Result<String, String> {
+    macro_rules! through {
+        ($config:ty) => {{
+            let mut config = <$config>::of(Profile::Kafka);
+            config.set(key, value).map(|()| config.get(key).unwrap_or_default())
+        }};
+    }
+    owner.check_range(key, value)?;
+    let parsed = match owner {
+        Owner::Broker => through!(BrokerConfig),
+        Owner::Topic => through!(TopicConfig),
+        Owner::Producer => through!(ProducerConfig),
+        Owner::Consumer => through!(ConsumerConfig),
+    };
+    parsed.map_err(|error| if let ConfigError::BadValue { why, .. } = error { why } else { error.to_string() })
+}
+
+/// Adds `more` to `settings`. Returns an error if both set a key to different values. `subject` names what they describe.
+pub(super) fn merge(settings: &mut Settings, more: Settings, subject: &str) -> Result<(), Problem> {
+    for (name, setting) in more {
+        if let Some(known) = settings.get(name).filter(|known| known.canonical != setting.canonical) {
+            return Err(contradiction(&known.entry, &setting.entry, subject));
+        }
+        settings.insert(name, setting);
+    }
+    Ok(())
+}
+
+pub(super) fn contradiction(first: &Entry, second: &Entry, subject: &str) -> Problem {
+    let message =
+        format!("`{}` is {} for {subject}, but {} sets `{}` to {}", second.key, second.value, first.place, first.key, first.value);
+    second.place.error(message, "correct one of the values, or leave out the file that is outdated")
+}
+
+/// Removes the settings whose values equal the defaults of every release, which keeps the scenario short.
+pub(super) fn without_defaults(owner: Owner, settings: &mut Settings) {
+    let varies = |name: &str| {
+        [owner, Owner::Topic]
+            .into_iter()
+            .flat_map(|it| tribunal::config::Release::latest().defaults(it, Profile::Kafka))
+            .any(|(key, _)| key == name)
+    };
+    let is_default =
+        |name: &str, value: &str| owner.keys().iter().chain(Owner::Topic.keys()).any(|key| key.name == name && key.kafka == value);
+    settings.retain(|name, setting| varies(name) || name.starts_with("auto.create") || !is_default(name, &setting.canonical));
+}
+
+pub(super) fn quoted(text: &str) -> String {
+    // A JSON string is also a valid TOML string on one line, except that TOML forbids a raw DEL character.
+    serde_json::Value::from(text).to_string().replace('\u{7f}', "\\u007f")
+}
+
+/// Writes one `"key" = value` assignment for each setting.
+pub(super) fn assignments(settings: &Settings) -> Vec<String> {
+    let assignment = |Setting { entry: Entry { key, value, .. }, .. }: &Setting| {
+        let is_bare = value.parse::<i64>().is_ok_and(|number| number.to_string() == *value) || value.parse::<bool>().is_ok();
+        format!("{} = {}", quoted(key), if is_bare { value.clone() } else { quoted(value) })
+    };
+    settings.values().map(assignment).collect()
+}
+
+/// Writes the `config` key of a table, or nothing if there are no settings.
+pub(super) fn config_line(settings: &Settings) -> String {
+    if settings.is_empty() { String::new() } else { format!("config = {{ {} }}\n", assignments(settings).join(", ")) }
+}

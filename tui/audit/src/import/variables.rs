@@ -1,0 +1,134 @@
+//! Replaces placeholders such as `${NAME}`, and recognizes the placeholders that remain.
+//!
+//! The values come from `--var` and from the files. The environment of the process is never read, so the same files always give the
+//! same scenario, and no secret can enter from there.
+
+use std::collections::BTreeMap;
+
+use super::inventory::{Entry, Place};
+
+/// The maximum number of placeholders that are replaced in one value, which also ends circular references.
+const REPLACEMENTS_MAX: u32 = 32;
+/// A longer value of a variable is not inserted. No simulated setting has such a value.
+const VALUE_BYTES_MAX: usize = 1_024;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Syntax {
+    /// `${NAME}`, `${NAME:-default}`, `${NAME-default}`, `$NAME`, and `$$` for a dollar sign.
+    Compose,
+    /// `${name}` and `${name:default}`, where a value can contain further placeholders.
+    Spring,
+    /// `${NAME}`, `${NAME:-default}` and the `${env:NAME}` of Kafka's configuration provider.
+    Properties,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Variables(BTreeMap<String, String>);
+
+impl Variables {
+    pub fn new(given: &[(String, String)]) -> Self {
+        Self(given.iter().cloned().collect())
+    }
+
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(String::as_str).filter(|value| value.len() <= VALUE_BYTES_MAX)
+    }
+
+    /// Returns these variables together with `others`, which have a lower precedence.
+    pub fn or(&self, others: impl Iterator<Item = (String, String)>) -> Self {
+        Self(others.chain(self.0.clone()).collect())
+    }
+
+    /// Creates an entry whose value has its placeholders replaced.
+    pub fn entry(&self, key: &str, value: &str, place: Place, syntax: Syntax) -> Entry {
+        let mut expansion = Expansion { variables: self, syntax, budget: REPLACEMENTS_MAX, default_of: None };
+        let value = expansion.expand(value);
+        Entry { default_of: expansion.default_of, ..Entry::new(key, &value, place) }
+    }
+}
+
+struct Expansion<'v> {
+    variables: &'v Variables,
+    syntax: Syntax,
+    budget: u32,
+    default_of: Option<String>,
+}
+
+impl Expansion<'_> {
+    fn expand(&mut self, mut rest: &str) -> String {
+        let mut out = String::new();
+        while let Some((before, after)) = rest.split_once('$').filter(|_| self.budget > 0) {
+            out += before;
+            self.budget -= 1;
+            if let Some((inner, tail)) = after.strip_prefix('{').and_then(up_to_closing_brace) {
+                out += &self.replace(inner).unwrap_or_else(|| format!("${{{inner}}}"));
+                rest = tail;
+            } else if self.syntax == Syntax::Compose
+                && after.starts_with(|letter: char| letter.is_ascii_alphabetic() || letter == '_')
+            {
+                let (name, tail) = after.split_at(after.find(|letter| !is_in_name(letter)).unwrap_or(after.len()));
+                out += &self.replace(name).unwrap_or_else(|| format!("${{{name}}}"));
+                rest = tail;
+            } else {
+                out.push('$');
+                rest = after.strip_prefix('$').filter(|_| self.syntax == Syntax::Compose).unwrap_or(after);
+            }
+        }
+        out + rest
+    }
+
+    fn replace(&mut self, inner: &str) -> Option<String> {
+        let (name, default) = if self.syntax == Syntax::Spring {
+            inner.split_once(':').map_or((inner, None), |(name, default)| (name, Some(default)))
+        } else {
+            let inner = inner.strip_prefix("env:").unwrap_or(inner);
+            let is_in_name = |letter: char| is_in_name(letter) || letter == '.';
+            let (name, rest) = inner.split_at(inner.find(|letter| !is_in_name(letter)).unwrap_or(inner.len()));
+            (name, rest.strip_prefix(":-").or(rest.strip_prefix(":=")).or(rest.strip_prefix('-')))
+        };
+        match self.variables.get(name) {
+            Some(value) if self.syntax == Syntax::Spring => Some(self.expand(value)),
+            Some(value) => Some(value.to_owned()),
+            None => {
+                let value = self.expand(default?);
+                self.default_of = Some(name.to_owned());
+                Some(value)
+            }
+        }
+    }
+}
+
+fn is_in_name(letter: char) -> bool {
+    letter.is_ascii_alphanumeric() || letter == '_'
+}
+
+/// Splits the text after an opening brace at the matching closing brace.
+fn up_to_closing_brace(text: &str) -> Option<(&str, &str)> {
+    let mut depth = 1_usize;
+    let end = text.find(|letter| {
+        depth = depth + usize::from(letter == '{') - usize::from(letter == '}');
+        depth == 0
+    })?;
+    Some((text.get(..end)?, text.get(end + 1..)?))
+}
+
+/// A placeholder that remains in a value.
+pub(super) enum Placeholder<'t> {
+    /// `${NAME}`, which `--var` can supply.
+    Variable(&'t str),
+    /// A placeholder of another tool, such as `{{ name }}`, `%NAME%` or `<name>`.
+    Template,
+}
+
+pub(super) fn placeholder_in(value: &str) -> Option<Placeholder<'_>> {
+    if let Some((_, rest)) = value.split_once("${") {
+        let rest = rest.strip_prefix("env:").unwrap_or(rest);
+        let (name, tail) =
+            rest.split_at(rest.find(|letter| !is_in_name(letter) && !matches!(letter, '.' | '-')).unwrap_or(rest.len()));
+        let is_variable = !name.is_empty() && name.len() <= 100 && (tail.starts_with(['}', '?']) || tail.starts_with(":?"));
+        return Some(if is_variable { Placeholder::Variable(name) } else { Placeholder::Template });
+    }
+    let is_enclosed = |(open, close): (char, char)| value.split_once(open).is_some_and(|(_, rest)| rest.contains(close));
+    let has_template = [('{', '}'), ('<', '>'), ('%', '%'), ('@', '@')].into_iter().any(is_enclosed) || value.starts_with('$');
+    has_template.then_some(Placeholder::Template)
+}
