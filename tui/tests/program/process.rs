@@ -126,7 +126,12 @@ impl Terminal {
 
     /// Reads output until none has arrived for 20 ms.
     pub fn read(&mut self) {
-        while let Ok(bytes) = self.output.recv_timeout(Duration::from_millis(20)) {
+        self.read_until_silent(Duration::from_millis(20));
+    }
+
+    /// Reads output until the terminal is closed or no output has arrived for the duration of `silence`.
+    fn read_until_silent(&mut self, silence: Duration) {
+        while let Ok(bytes) = self.output.recv_timeout(silence) {
             self.parser.process(&bytes);
             self.seen += &String::from_utf8_lossy(&bytes);
         }
@@ -152,7 +157,8 @@ impl Terminal {
     /// Waits until the process exits, and returns its exit status.
     pub fn wait_for_end(&mut self) -> u32 {
         self.wait("the program to exit", |terminal| terminal.child.try_wait().expect("the process has a status").is_some());
-        self.read();
+        // On a busy machine, the last output can arrive well after the exit. The wait ends as soon as the terminal is closed.
+        self.read_until_silent(Duration::from_secs(5));
         self.child.wait().expect("the program has exited").exit_code()
     }
 
