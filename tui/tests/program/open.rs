@@ -111,3 +111,30 @@ fn the_port_can_be_chosen() {
     drop(first);
     assert_eq!(Program::start(&["--port", &port]).host, format!("127.0.0.1:{port}"));
 }
+
+#[test]
+fn unused_connections_do_not_delay_a_request() {
+    // Only the first burst of connections could find a server with too few threads, so each attempt starts a new server.
+    for _ in 0..5 {
+        let program = Program::start(&[]);
+        let mut streams: Vec<TcpStream> = (0..12).map(|_| TcpStream::connect(&program.host).expect("it listens")).collect();
+        for stream in streams.iter_mut().rev() {
+            stream.set_read_timeout(Some(std::time::Duration::from_secs(50))).expect("a timeout");
+            write!(stream, "GET /page.css HTTP/1.1\r\nHost: {}\r\n\r\n", program.host).expect("a request");
+            let mut status = [0; 12];
+            stream.read_exact(&mut status).expect("a response");
+            assert_eq!(&status, b"HTTP/1.1 200");
+        }
+    }
+}
+
+#[test]
+fn invalid_requests_are_rejected() {
+    let program = Program::start(&[]);
+    let host = ("Host", program.host.as_str());
+    let long = "x".repeat(70_000);
+    for (line, header) in [("GET", host), ("GET /", ("Cookie", &long)), ("GET /", ("Content-Length", "-1"))] {
+        assert!(has_status(&program.answer(line, &[host, header], ""), 400), "{line} with {}", header.0);
+    }
+    assert!(has_status(&program.answer("GET /", &[host], ""), 200));
+}

@@ -8,6 +8,8 @@
 
 #[cfg(not(target_family = "wasm"))]
 pub mod export;
+#[cfg(not(target_family = "wasm"))]
+mod http;
 pub mod page;
 #[cfg(not(target_family = "wasm"))]
 pub mod plain;
