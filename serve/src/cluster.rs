@@ -40,9 +40,6 @@ pub(crate) struct BrokerCluster<'w> {
     world: &'w World,
 }
 
-/// Kafka's topic IDs are random, but a simulated topic ID is this prefix followed by the topic's internal numeric ID.
-const TOPIC_ID_PREFIX: [u8; 12] = *b"Tribunal\0\0\0\0";
-
 /// The maximum time that a broker spends trying to forward a client's request to a controller, regardless of the timeout in the
 /// request. If no controller is reachable, the client's call therefore fails after `default.api.timeout.ms`. Source: `BrokerServer`
 /// (`retryTimeoutMs`).
@@ -168,16 +165,12 @@ impl<'w> BrokerCluster<'w> {
 
 /// Returns the UUID that clients see for a topic.
 pub(crate) fn uuid_of(topic: TopicId) -> Uuid {
-    let mut id = [0; 16];
-    for (target, byte) in id.iter_mut().zip(TOPIC_ID_PREFIX.into_iter().chain(topic.0.to_be_bytes())) {
-        *target = byte;
-    }
-    Uuid(id)
+    Uuid(topic.uuid())
 }
 
 /// Converts a UUID back into a topic ID, or returns `None` if the UUID is not in the simulator's format.
 pub(crate) fn topic_of(id: Uuid) -> Option<TopicId> {
-    let number = id.0.strip_prefix(&TOPIC_ID_PREFIX)?;
+    let number = id.0.strip_prefix(&TopicId::UUID_PREFIX)?;
     number.try_into().ok().map(|number| TopicId(u32::from_be_bytes(number)))
 }
 

@@ -1,7 +1,7 @@
 //! Tracks the value that a quiz question asks about, and notes each step of the run at which the value changes.
 
 use crate::check::{CheckResult, Status};
-use crate::event::{ClientFact, ControllerFact, Event, Fact, LogFact, Names, PartitionFacts};
+use crate::event::{ClientFact, ControllerFact, Event, Fact, LogFact, Names, PartitionFacts, ShareFact};
 use crate::ids::{BrokerId, BrokerSet, Offset, ProcessId, Step, TopicPartition};
 use crate::protocol::NamedPartition;
 use crate::scenario::{Measure, QuestionSpec, Readers, Scenario};
@@ -123,7 +123,7 @@ impl<'a> Gauge<'a> {
             Measure::Violation(_) => true,
             Measure::Lost(_) => match fact {
                 Fact::Log(fact) => !matches!(fact, LogFact::RecordsAppended { .. } | LogFact::RecordsReplicated { .. }),
-                Fact::Replica(_) | Fact::Network(_) | Fact::Group(_) | Fact::Transaction(_) => false,
+                Fact::Replica(_) | Fact::Network(_) | Fact::Group(_) | Fact::Transaction(_) | Fact::Share(_) => false,
                 Fact::Client(fact) => matches!(fact, ClientFact::SendAcknowledged { .. }),
                 Fact::Controller(_) | Fact::Raft(_) | Fact::Fault(_) | Fact::World(_) => true,
             },
@@ -134,18 +134,28 @@ impl<'a> Gauge<'a> {
 
     /// Returns the amount that an event adds to the running total.
     fn counted(&self, event: &Event, view: &View) -> u64 {
-        let Fact::Client(fact) = &event.fact else { return 0 };
         let is_by = |readers: &Readers| readers.consumers.contains(&event.process);
-        match (&self.spec.measure, fact) {
-            (Measure::Acknowledged(producer), ClientFact::SendAcknowledged { .. }) => u64::from(event.process == *producer),
-            (Measure::Read(readers), ClientFact::PollReturned { poll }) if is_by(readers) => {
+        let processed = match &event.fact {
+            Fact::Client(ClientFact::RecordProcessed { partition, offset, .. })
+            | Fact::Share(ShareFact::ShareRecordProcessed { partition, offset, .. }) => Some((*partition, *offset)),
+            _ => None,
+        };
+        match (&self.spec.measure, &event.fact) {
+            (Measure::Acknowledged(producer), Fact::Client(ClientFact::SendAcknowledged { .. })) => {
+                u64::from(event.process == *producer)
+            }
+            (Measure::Read(readers), Fact::Client(ClientFact::PollReturned { poll })) if is_by(readers) => {
                 u64::try_from(poll.records.len()).unwrap_or(u64::MAX)
             }
-            (Measure::Processed(readers), ClientFact::RecordProcessed { .. }) => u64::from(is_by(readers)),
-            (Measure::TimesProcessed(readers, at, wanted), ClientFact::RecordProcessed { partition, offset, .. }) => {
-                u64::from(offset == wanted && is_by(readers) && named(view, at) == Some(*partition))
+            (Measure::Read(readers), Fact::Share(ShareFact::ShareRecordsPolled { records, .. })) if is_by(readers) => {
+                u64::from(*records)
             }
-            (Measure::Revoked(group), _) => self.revoked(event, group),
+            (Measure::Processed(readers), _) => u64::from(processed.is_some() && is_by(readers)),
+            (Measure::TimesProcessed(readers, at, wanted), _) => u64::from(
+                processed
+                    .is_some_and(|(partition, offset)| offset == *wanted && is_by(readers) && named(view, at) == Some(partition)),
+            ),
+            (Measure::Revoked(group), Fact::Client(_)) => self.revoked(event, group),
             _ => 0,
         }
     }

@@ -246,6 +246,7 @@ fn is_for_controller(message: &Message) -> bool {
             | Purpose::Producer
             | Purpose::Transactions
             | Purpose::Markers
+            | Purpose::ShareState
             | Purpose::Service(_)
             | Purpose::ServiceCoordinator(_) => false,
         },

@@ -32,6 +32,30 @@ pub struct ReaderText {
     pub is_slow: bool,
 }
 
+/// The settings of a share consumer to start.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ShareConsumerText {
+    pub group: String,
+    pub topic: String,
+    /// The key or value of the records that the application releases instead of accepting them.
+    pub fails_on: Option<String>,
+}
+
+impl ShareConsumerText {
+    #[must_use]
+    pub fn new(group: &str, topic: &str) -> Self {
+        Self { group: group.to_owned(), topic: topic.to_owned(), fails_on: None }
+    }
+
+    pub(super) fn keys(&self) -> Document {
+        let processing = self.fails_on.as_ref().map(|text| Document::of("fails-on", text));
+        let explicit = [("share.acknowledgement.mode".to_owned(), "explicit".to_owned())];
+        let keys = Document::of("share-group", &self.group).with("topics", vec![&self.topic]);
+        keys.with_some("processing", processing).with_config(&explicit)
+    }
+}
+
 /// Returns the name of a transaction API call, as written in a scenario's `call` key.
 ///
 /// # Panics

@@ -128,6 +128,8 @@ impl ClusterText {
                 add_missing(config, toml! { "offsets.topic.replication.factor" = replicas });
                 add_missing(config, toml! { "transaction.state.log.replication.factor" = replicas });
                 add_missing(config, toml! { "transaction.state.log.min.isr" = 1 });
+                add_missing(config, toml! { "share.coordinator.state.topic.replication.factor" = replicas });
+                add_missing(config, toml! { "share.coordinator.state.topic.min.isr" = 1 });
             }
         }
         let mut faults = root.remove("faults").and_then(|faults| faults.as_array().cloned()).unwrap_or_default();

@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::event::{ClientFact, ControllerFact, Event, Fact, GroupFact, ReplicaFact};
+use crate::event::{ClientFact, ControllerFact, Event, Fact, GroupFact, ReplicaFact, ShareFact};
 use crate::ids::{Offset, ProcessId, TopicPartition};
-use crate::record::Record;
+use crate::protocol::Response;
+use crate::record::{Record, RecordBatch};
 
 /// The maximum number of pending notifications. Further notifications are dropped, because thousands of lines after one command
 /// would not be useful.
@@ -43,6 +44,12 @@ impl LiveMembers {
                 | ClientFact::PartitionsLost { .. }
                 | ClientFact::MembershipLost { .. }
                 | ClientFact::ReadFailed { .. },
+            )
+            | Fact::Share(
+                ShareFact::ShareRecordProcessed { .. }
+                | ShareFact::ShareRecordFailed { .. }
+                | ShareFact::ShareAcknowledgmentFailed { .. }
+                | ShareFact::ShareMembershipFailed { .. },
             ) => self.processes.contains(&event.process),
             Fact::Replica(ReplicaFact::BecameLeader { .. } | ReplicaFact::IsrAdopted { .. })
             | Fact::Controller(ControllerFact::LeaderElected { .. })
@@ -56,5 +63,17 @@ impl LiveMembers {
 
     pub(super) fn take_news(&mut self) -> Vec<Event> {
         std::mem::take(&mut self.news)
+    }
+}
+
+pub(super) fn keep_records(response: &Response, fetched: &mut BTreeMap<(TopicPartition, Offset), Record>) {
+    let partitions: Vec<_> = match response {
+        Response::Fetch(response) => response.partitions.iter().map(|it| (it.partition, it.batches.as_slice())).collect(),
+        Response::ShareFetch(response) => response.partitions.iter().map(|it| (it.partition, it.batches.as_slice())).collect(),
+        _ => return,
+    };
+    for (partition, batches) in partitions {
+        let batches = batches.iter().filter_map(|bytes| RecordBatch::decode(bytes.clone()).ok());
+        fetched.extend(batches.flat_map(|batch| batch.records).map(|record| ((partition, record.offset), record)));
     }
 }

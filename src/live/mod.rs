@@ -30,14 +30,14 @@ use crate::error::ErrorCode;
 use crate::event::{ClientFact, Event, Fact, Names, SentRecord};
 use crate::ids::{BrokerId, BrokerSet, Digest, Offset, ProcessId, Step, TopicPartition};
 use crate::protocol::Response;
-use crate::record::{Record, RecordBatch};
+use crate::record::Record;
 use crate::scenario::{DURATION_MAX, Document, Scenario, ScenarioError, When, without_passwords};
 use crate::sim::disk::SimDisk;
 use crate::sim::report::FaultEffect;
 use crate::sim::world::{LocatedEvent, World};
 use crate::time::{Duration, Instant, Timestamp};
 
-pub use client_text::{ReaderText, RecordText};
+pub use client_text::{ReaderText, RecordText, ShareConsumerText};
 pub use cluster_text::ClusterText;
 use members::LiveMembers;
 pub use observed::Halt;
@@ -343,6 +343,19 @@ impl Live {
     ///
     /// Returns an error if the name is taken, in addition to the errors of [`Live::order`].
     pub fn start_member(&mut self, name: Option<&str>, reader: &ReaderText) -> Result<(String, ProcessId), ScenarioError> {
+        self.start_background(name, reader.keys()?)
+    }
+
+    /// Like [`Live::start_member`], but starts a member of a share group.
+    pub fn start_share_member(
+        &mut self,
+        name: Option<&str>,
+        consumer: &ShareConsumerText,
+    ) -> Result<(String, ProcessId), ScenarioError> {
+        self.start_background(name, consumer.keys())
+    }
+
+    fn start_background(&mut self, name: Option<&str>, keys: Document) -> Result<(String, ProcessId), ScenarioError> {
         let (next, number) = self.script.next_client('c');
         let id = name.map_or(next, str::to_owned);
         if self.script.has_client(&id) {
@@ -352,7 +365,7 @@ impl Live {
                 Some(format!("choose another name, such as `{free}`")),
             ));
         }
-        self.execute(vec![ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number, keys: reader.keys()? }])?;
+        self.execute(vec![ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number, keys }])?;
         let process = client(number);
         self.members.add(process);
         Ok((id, process))
@@ -368,7 +381,10 @@ impl Live {
         self.execute(vec![ScriptEntry::Close { id: id.to_owned() }])?;
         // A consumer without a group emits no event when it closes, so there is nothing to wait for.
         let limit = if has_group { Duration::from_secs(5) } else { Duration::from_millis(1) };
-        self.run_for(limit, |event| event.process == process && matches!(&event.fact, Fact::Client(ClientFact::GroupLeft { .. })));
+        let has_left = |fact: &Fact| {
+            matches!(fact, Fact::Client(ClientFact::GroupLeft { .. }) | Fact::World(crate::event::WorldFact::ProcessStopped { .. }))
+        };
+        self.run_for(limit, |event| event.process == process && has_left(&event.fact));
         Ok(())
     }
 
@@ -477,9 +493,9 @@ impl Live {
         if turn.process() == self.admin {
             self.responses.extend(turn.response().cloned());
         } else if Some(turn.process()) == self.reader {
-            turn.response().into_iter().for_each(|response| keep_records(response, &mut self.fetched));
+            turn.response().into_iter().for_each(|response| members::keep_records(response, &mut self.fetched));
         } else if let Some(fetched) = self.members.records_of(turn.process()) {
-            turn.response().into_iter().for_each(|response| keep_records(response, fetched));
+            turn.response().into_iter().for_each(|response| members::keep_records(response, fetched));
         }
         self.world.step(&mut turn);
         self.world.end(turn);
@@ -560,14 +576,6 @@ impl Live {
         self.world.grow(&scenario, at);
         self.last_command_at = at;
         Ok(Some(matched))
-    }
-}
-
-fn keep_records(response: &Response, fetched: &mut BTreeMap<(TopicPartition, Offset), Record>) {
-    let Response::Fetch(response) = response else { return };
-    for answer in &response.partitions {
-        let batches = answer.batches.iter().filter_map(|bytes| RecordBatch::decode(bytes.clone()).ok());
-        fetched.extend(batches.flat_map(|batch| batch.records).map(|record| ((answer.partition, record.offset), record)));
     }
 }
 

@@ -210,6 +210,14 @@ error_codes! {
     113 StaleMemberEpoch = "STALE_MEMBER_EPOCH" fatal,
     /// The application must abort the current transaction before it can continue (KIP-890).
     120 TransactionAbortable = "TRANSACTION_ABORTABLE" fatal,
+    /// The member does not hold a lock on the record that it acknowledges (KIP-932).
+    121 InvalidRecordState = "INVALID_RECORD_STATE" fatal,
+    /// The broker has no share session for the member.
+    122 ShareSessionNotFound = "SHARE_SESSION_NOT_FOUND" retriable,
+    /// The request's epoch is not the next epoch of the share session.
+    123 InvalidShareSessionEpoch = "INVALID_SHARE_SESSION_EPOCH" retriable,
+    /// The state of the share partition was reset after the sender had read it.
+    124 FencedStateEpoch = "FENCED_STATE_EPOCH" fatal,
     /// The voter id and directory id in the request do not match the receiving voter (KIP-853).
     125 InvalidVoterKey = "INVALID_VOTER_KEY" fatal,
     /// The voter is already a member of the quorum.
@@ -218,6 +226,8 @@ error_codes! {
     127 VoterNotFound = "VOTER_NOT_FOUND" fatal,
     /// The subscription pattern is not a valid regular expression.
     128 InvalidRegularExpression = "INVALID_REGULAR_EXPRESSION" fatal,
+    /// The broker already has `group.share.max.share.sessions` share sessions.
+    133 ShareSessionLimitReached = "SHARE_SESSION_LIMIT_REACHED" retriable,
 }
 
 impl ErrorCode {

@@ -12,6 +12,31 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Offset(pub u64);
 
+impl TopicId {
+    /// The prefix of every topic's UUID. Kafka's topic IDs are random, but a simulated topic's UUID is this prefix followed by the
+    /// numeric ID.
+    pub const UUID_PREFIX: [u8; 12] = *b"Tribunal\0\0\0\0";
+
+    /// Returns the UUID that clients see for this topic.
+    #[must_use]
+    pub fn uuid(self) -> [u8; 16] {
+        let mut uuid = [0; 16];
+        for (target, byte) in uuid.iter_mut().zip(Self::UUID_PREFIX.into_iter().chain(self.0.to_be_bytes())) {
+            *target = byte;
+        }
+        uuid
+    }
+
+    /// Returns the UUID as Kafka prints it, in URL-safe Base64 without padding.
+    #[must_use]
+    pub fn uuid_text(self) -> String {
+        const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+        let bits = u128::from_be_bytes(self.uuid());
+        let digit = |index: u32| DIGITS.get(usize::try_from(bits << (6 * index) >> 122).ok()?).copied().map(char::from);
+        (0..22).filter_map(digit).collect()
+    }
+}
+
 impl Offset {
     /// The first offset of every log.
     pub const ZERO: Self = Self(0);

@@ -14,6 +14,7 @@ use crate::client::admin::{Admin, AdminSetup};
 use crate::client::consumer::{Consumer, ConsumerSetup};
 use crate::client::producer::{Producer, ProducerSetup};
 use crate::client::service::{Service, ServiceSetup};
+use crate::client::share::ShareConsumer;
 use crate::config::Release;
 use crate::context::{Command, Context, Effect, Input, Machine};
 use crate::event::{CrashKind, FaultIndex, GroupId, MemberId};
@@ -48,6 +49,7 @@ pub enum Process {
     Node(Node),
     Producer(Producer),
     Consumer(Consumer),
+    ShareConsumer(ShareConsumer),
     Admin(Admin),
     /// The Kafka clients that belong to a user's program.
     Service(Service),
@@ -59,6 +61,7 @@ impl Machine for Process {
             Self::Node(node) => node.step(input, cx),
             Self::Producer(producer) => producer.step(input, cx),
             Self::Consumer(consumer) => consumer.step(input, cx),
+            Self::ShareConsumer(consumer) => consumer.step(input, cx),
             Self::Admin(admin) => admin.step(input, cx),
             Self::Service(service) => service.step(input, cx),
         }
@@ -67,7 +70,7 @@ impl Machine for Process {
     fn next_heartbeat(&self) -> Option<Instant> {
         match self {
             Self::Node(node) => node.next_heartbeat(),
-            Self::Producer(_) | Self::Consumer(_) | Self::Admin(_) | Self::Service(_) => None,
+            Self::Producer(_) | Self::Consumer(_) | Self::ShareConsumer(_) | Self::Admin(_) | Self::Service(_) => None,
         }
     }
 
@@ -76,6 +79,7 @@ impl Machine for Process {
             Self::Node(node) => node.next_deadline(),
             Self::Producer(producer) => producer.next_deadline(),
             Self::Consumer(consumer) => consumer.next_deadline(),
+            Self::ShareConsumer(consumer) => consumer.next_deadline(),
             Self::Admin(admin) => admin.next_deadline(),
             Self::Service(service) => service.next_deadline(),
         }
@@ -97,6 +101,9 @@ impl ProcessSetup {
         match self {
             Self::Node(setup) => Process::Node(Node::with_rules(Arc::clone(setup), functions.replicas)),
             Self::Producer(setup) => Process::Producer(Producer::new(Arc::clone(setup))),
+            Self::Consumer(setup) if let Some(share) = &setup.share => {
+                Process::ShareConsumer(ShareConsumer::new(Arc::clone(setup), share.clone()))
+            }
             Self::Consumer(setup) => Process::Consumer(Consumer::with_assignors(Arc::clone(setup), functions.assign)),
             Self::Admin(setup) => Process::Admin(Admin::new(Arc::clone(setup))),
             Self::Service(setup) => Process::Service(Service::new(Arc::clone(setup))),

@@ -14,7 +14,7 @@ use crate::controller::records::MetadataRecord;
 use crate::event::{Purpose, RunFacts, VoterSetFacts};
 use crate::ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
 use crate::node::NodeSetup;
-use crate::protocol::CreateTopicsRequest;
+use crate::protocol::{ConfigChange, ConfigResource, CreateTopicsRequest, IncrementalAlterConfigsRequest};
 use crate::scenario::{Chaos, ClockSpec, DiskSpec, Functions, ReleaseInstaller, Scenario, run_text};
 use crate::time::{Duration, Instant};
 
@@ -372,5 +372,20 @@ fn admin_commands(scenario: &Scenario) -> Vec<(Instant, Command)> {
         }
     }
     let creations = requests.into_iter().map(|request| (Instant::ZERO, Command::CreateTopics(request)));
-    creations.chain(scenario.admin_commands.iter().cloned()).collect()
+    share_group_settings(scenario).into_iter().chain(creations).chain(scenario.admin_commands.iter().cloned()).collect()
+}
+
+/// Returns the command that configures the scenario's share groups. The command precedes the creation of the topics, so a broker that
+/// knows a topic also knows these settings.
+fn share_group_settings(scenario: &Scenario) -> Option<(Instant, Command)> {
+    let groups = scenario.consumers.iter().filter_map(|consumer| consumer.setup.share.as_ref());
+    let settings: std::collections::BTreeMap<_, _> =
+        groups.flat_map(|share| share.group_config.iter().map(|(key, value)| ((&share.group, key), value))).collect();
+    let changes = settings.into_iter().map(|((group, key), value)| ConfigChange {
+        resource: ConfigResource::Group(Arc::clone(group)),
+        key: key.clone(),
+        value: Some(value.clone()),
+    });
+    let request = IncrementalAlterConfigsRequest { changes: changes.collect() };
+    (!request.changes.is_empty()).then(|| (Instant::ZERO, Command::Ask(request.into())))
 }

@@ -47,6 +47,7 @@ mod scenario_values;
 mod scenarios;
 mod search;
 mod security;
+mod share_groups;
 mod shrink;
 mod source_structure;
 mod startup;

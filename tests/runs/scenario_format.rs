@@ -44,7 +44,8 @@ fn the_examples_show_every_key_of_the_format() {
     let mut keys = Vec::new();
     keys_of(&schema_value(), &mut keys);
     for key in keys {
-        let is_shown = texts.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-').any(|word| word == key);
+        let is_shown = texts.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-').any(|word| word == key)
+            || texts.contains(&format!("\"{key}\" = "));
         assert!(is_shown, "no example shows `{key}`");
     }
 }
@@ -136,6 +137,8 @@ const OWN_KEYS: &[(&str, Result<&str, &str>)] = &[
     ("number", Err("`number` cannot be changed by a setting")),
     ("group", Err("`group` has a different name when used as a setting (use `consumer.NAME.group.id`)")),
     ("instance", Err("`instance` has a different name when used as a setting (use `consumer.NAME.group.instance.id`)")),
+    ("share-group", Err("`share-group` cannot be changed by a setting")),
+    ("group-config", Err("`group-config` cannot be changed by a setting")),
     ("topics", Err("`topics` cannot be changed by a setting")),
     ("pattern", Err("`pattern` cannot be changed by a setting")),
     ("assign", Err("`assign` cannot be changed by a setting")),
@@ -153,6 +156,9 @@ const OWN_KEYS: &[(&str, Result<&str, &str>)] = &[
     ("processing.commit", Ok("each")),
     ("processing.hands-over", Ok("true")),
     ("processing.promise", Ok("none")),
+    ("processing.fails-on", Ok("corrupt")),
+    ("processing.on-failure", Err("`processing.on-failure` cannot be \"1\"")),
+    ("processing.renew-every", Err("`1` has no valid time unit")),
     (
         "processing.writes",
         Err(

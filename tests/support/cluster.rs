@@ -381,6 +381,7 @@ impl<M: Member> Cluster<M> {
             }
             Effect::RefuseLogin { .. } => unreachable!("nobody logs in here"),
             Effect::Mute { .. } => unreachable!("these tests set no quotas"),
+            Effect::Watch(_) => unreachable!("these tests have no share sessions"),
             Effect::HandOver(reply) => unreachable!("no service is tested here, and one got {reply:?}"),
             Effect::Halt { why } => {
                 self.halts.as_mut().unwrap_or_else(|| panic!("{from} halted: {why}")).push((from, why));

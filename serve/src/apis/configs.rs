@@ -162,8 +162,13 @@ fn null_refusal<'k>(keys: impl Iterator<Item = &'k str>) -> Option<(ErrorCode, S
 /// Validates a group's settings against the bounds in the broker configuration. For example, `consumer.session.timeout.ms` must be
 /// between `group.consumer.min.session.timeout.ms` and `group.consumer.max.session.timeout.ms`. Source:
 /// `GroupConfig.validateValues`.
-fn group_refusal(changes: &[(String, Option<String>)]) -> Option<(ErrorCode, String)> {
-    let refused = changes.iter().find_map(|(key, value)| {
+fn group_refusal(group: &str, changes: &[(String, Option<String>)], cluster: &BrokerCluster<'_>) -> Option<(ErrorCode, String)> {
+    let values = changes.iter().map(|(key, value)| (key.as_str(), value.as_deref()));
+    if let Err(why) = cluster.image.check_share_config(&ConfigResource::Group(Arc::new(group.to_owned())), values, cluster.config) {
+        return Some((ErrorCode::InvalidConfig, why));
+    }
+    // The simulator does not model the bounds for other types of groups, so Kafka's defaults apply.
+    let refused = changes.iter().filter(|(key, _)| !key.starts_with("share.")).find_map(|(key, value)| {
         let value: i64 = value.as_deref()?.trim().parse().ok()?;
         let (protocol, rest) = key.split_once('.')?;
         let bound = |which: &str| -> Option<(String, i64)> {
@@ -208,7 +213,7 @@ fn carry_out(
         } else if names.iter().filter(|(kind, name)| (*kind, name) == (item.kind, &item.name)).count() > 1 {
             item.refusal = Some((ErrorCode::InvalidRequest, "Each resource must appear at most once.".to_owned()));
         } else if item.refusal.is_none() && item.kind == GROUP {
-            item.refusal = group_refusal(&item.changes);
+            item.refusal = group_refusal(&item.name, &item.changes, cluster);
         } else if item.refusal.is_none() && item.kind == BROKER && may.is_ok() {
             item.refusal = listener_refusal(&item.changes);
         } else if item.changes.is_empty() && item.kind == TOPIC && cluster.image.topic_by_name(&item.name).is_none() {

@@ -1,26 +1,18 @@
-//! The APIs of features that Tribunal does not model: delegation tokens, share groups, Streams groups and unregistering a broker.
+//! The APIs of features that Tribunal does not offer to clients: delegation tokens, Streams groups, unregistering a broker, and
+//! the share coordinator's APIs.
 //!
 //! A Kafka broker advertises these APIs even if the feature is disabled, and clients such as franz-go derive the broker's release
-//! from the advertised APIs. Each handler responds like a broker that has no `delegation.token.secret.key` and has `share.version`
-//! and `streams.version` at level 0. No request succeeds.
+//! from the advertised APIs. Each handler responds like a broker that has no `delegation.token.secret.key` and has
+//! `streams.version` at level 0. No request succeeds.
 //!
 //! The telemetry APIs are not advertised, because Kafka advertises them only if a metrics plugin is installed (KIP-714).
 
 use tribunal::error::ErrorCode;
 use tribunal::security::{ANONYMOUS, Identity, Operation};
-use tribunal_wire::messages::alter_share_group_offsets::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse};
 use tribunal_wire::messages::create_delegation_token::{CreateDelegationTokenRequest, CreateDelegationTokenResponse};
-use tribunal_wire::messages::delete_share_group_offsets::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse};
 use tribunal_wire::messages::describe_delegation_token::{DescribeDelegationTokenRequest, DescribeDelegationTokenResponse};
-use tribunal_wire::messages::describe_share_group_offsets::{
-    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse, DescribeShareGroupOffsetsResponseGroup,
-};
 use tribunal_wire::messages::expire_delegation_token::{ExpireDelegationTokenRequest, ExpireDelegationTokenResponse};
 use tribunal_wire::messages::renew_delegation_token::{RenewDelegationTokenRequest, RenewDelegationTokenResponse};
-use tribunal_wire::messages::share_acknowledge::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
-use tribunal_wire::messages::share_fetch::{ShareFetchRequest, ShareFetchResponse};
-use tribunal_wire::messages::share_group_describe::{self, ShareGroupDescribeRequest, ShareGroupDescribeResponse};
-use tribunal_wire::messages::share_group_heartbeat::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use tribunal_wire::messages::streams_group_describe::{self, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse};
 use tribunal_wire::messages::streams_group_heartbeat::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 use tribunal_wire::messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
@@ -31,9 +23,6 @@ use crate::call::{CallPlan, ClientCall};
 const UNSUPPORTED_VERSION: i16 = 35;
 const DELEGATION_TOKEN_AUTH_DISABLED: i16 = 61;
 const DELEGATION_TOKEN_REQUEST_NOT_ALLOWED: i16 = 64;
-
-/// Kafka's default message for UNSUPPORTED_VERSION.
-const UNSUPPORTED_MESSAGE: &str = "The version of API is not supported.";
 
 /// Returns the error code and the value of the timestamp fields for a delegation token request. Kafka rejects an unauthenticated
 /// client before it checks whether tokens are enabled. Source: `KafkaApis.allowTokenRequests`.
@@ -96,26 +85,10 @@ pub(super) fn unregister_broker(_: UnregisterBrokerRequest, call: &ClientCall<'_
     CallPlan::answer(&UnregisterBrokerResponse { error_code, error_message, ..Default::default() }, call.at)
 }
 
-pub(super) fn share_heartbeat(_: ShareGroupHeartbeatRequest, call: &ClientCall<'_>) -> CallPlan {
-    CallPlan::answer(&ShareGroupHeartbeatResponse { error_code: UNSUPPORTED_VERSION, ..Default::default() }, call.at)
-}
-
-pub(super) fn describe_share_groups(request: ShareGroupDescribeRequest, call: &ClientCall<'_>) -> CallPlan {
-    let group = |group_id| share_group_describe::DescribedGroup { error_code: UNSUPPORTED_VERSION, group_id, ..Default::default() };
-    let groups = request.group_ids.into_iter().map(group).collect();
-    CallPlan::answer(&ShareGroupDescribeResponse { groups, ..Default::default() }, call.at)
-}
-
-pub(super) fn share_fetch(_: ShareFetchRequest, call: &ClientCall<'_>) -> CallPlan {
-    CallPlan::answer(&ShareFetchResponse { error_code: UNSUPPORTED_VERSION, ..Default::default() }, call.at)
-}
-
-pub(super) fn share_acknowledge(_: ShareAcknowledgeRequest, call: &ClientCall<'_>) -> CallPlan {
-    CallPlan::answer(&ShareAcknowledgeResponse { error_code: UNSUPPORTED_VERSION, ..Default::default() }, call.at)
-}
-
-/// Returns the error for a request to the share coordinator. Without share groups, `__share_group_state` does not exist, so no
-/// broker is a share coordinator.
+/// Returns the error for a client's request to the share coordinator.
+///
+/// Kafka differs: Kafka executes these requests for a client that has ClusterAction permission. Here, only the simulated brokers can
+/// call a share coordinator.
 fn share_state_error(call: &ClientCall<'_>, action: &str) -> (i16, Option<String>) {
     match call.cluster.need_on_cluster(Operation::ClusterAction) {
         Ok(()) => (ErrorCode::NotCoordinator.number(), Some(format!("Unable to {action}: This is not the correct coordinator."))),
@@ -164,23 +137,4 @@ pub(super) fn describe_streams_groups(request: StreamsGroupDescribeRequest, call
         |group_id| streams_group_describe::DescribedGroup { error_code: UNSUPPORTED_VERSION, group_id, ..Default::default() };
     let groups = request.group_ids.into_iter().map(group).collect();
     CallPlan::answer(&StreamsGroupDescribeResponse { groups, ..Default::default() }, call.at)
-}
-
-pub(super) fn describe_share_offsets(request: DescribeShareGroupOffsetsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let groups = request.groups.into_iter().map(|group| DescribeShareGroupOffsetsResponseGroup {
-        group_id: group.group_id,
-        error_code: UNSUPPORTED_VERSION,
-        ..Default::default()
-    });
-    CallPlan::answer(&DescribeShareGroupOffsetsResponse { groups: groups.collect(), ..Default::default() }, call.at)
-}
-
-pub(super) fn alter_share_offsets(_: AlterShareGroupOffsetsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let (error_code, error_message) = (UNSUPPORTED_VERSION, Some(UNSUPPORTED_MESSAGE.to_owned()));
-    CallPlan::answer(&AlterShareGroupOffsetsResponse { error_code, error_message, ..Default::default() }, call.at)
-}
-
-pub(super) fn delete_share_offsets(_: DeleteShareGroupOffsetsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let (error_code, error_message) = (UNSUPPORTED_VERSION, Some(UNSUPPORTED_MESSAGE.to_owned()));
-    CallPlan::answer(&DeleteShareGroupOffsetsResponse { error_code, error_message, ..Default::default() }, call.at)
 }

@@ -165,7 +165,7 @@ fn partition_data(index: i32, fetched: FetchedPartition, last_stable: Offset, is
 }
 
 /// Concatenates the batches. A single batch is returned without copying.
-fn joined(batches: Vec<Bytes>) -> Bytes {
+pub(super) fn joined(batches: Vec<Bytes>) -> Bytes {
     match <[Bytes; 1]>::try_from(batches) {
         Ok([batch]) => batch,
         Err(batches) => {

@@ -33,7 +33,7 @@ pub(super) fn list_groups(request: ListGroupsRequest, call: &ClientCall<'_>) -> 
             |filter: &[String], value: &str| filter.is_empty() || filter.iter().any(|word| word.eq_ignore_ascii_case(value));
         let groups = reply.groups.iter().map(|(group, kind, state)| ListedGroup {
             group_id: group.to_string(),
-            protocol_type: CONSUMER.to_owned(),
+            protocol_type: if *kind == GroupKind::Share { "share" } else { CONSUMER }.to_owned(),
             group_state: state.text().to_owned(),
             group_type: kind_name(*kind).to_owned(),
             ..Default::default()
@@ -50,6 +50,7 @@ fn kind_name(kind: GroupKind) -> &'static str {
     match kind {
         GroupKind::Classic => "Classic",
         GroupKind::Consumer => "Consumer",
+        GroupKind::Share => "Share",
     }
 }
 

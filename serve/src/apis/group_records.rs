@@ -1,7 +1,7 @@
 //! Encodes the records of `__consumer_offsets` in Kafka's format, for tools that read the topic.
 //!
 //! The simulated coordinator writes records in a custom compact format, which this module translates into Kafka's format. Records
-//! that cannot be decoded are left unchanged.
+//! of share groups and records that cannot be decoded are left unchanged.
 //!
 //! Source: Kafka's `GroupCoordinatorRecordHelpers`.
 
@@ -60,7 +60,7 @@ fn translated_record(record: Record, cluster: &BrokerCluster<'_>) -> Record {
             (bytes_of(GROUP_METADATA, &key, KEY), value)
         }
         Ok(GroupRecord::Consumer(group, consumer)) => consumer_group_records::translated(&group, &consumer),
-        Err(_) => return record,
+        Ok(GroupRecord::Share(..)) | Err(_) => return record,
     };
     Record { key: Some(key), value, ..record }
 }

@@ -32,7 +32,7 @@ pub(super) fn find_coordinator(request: FindCoordinatorRequest, call: &ClientCal
         0 => CoordinatorType::Group,
         1 => CoordinatorType::Transaction,
         _ => {
-            // Only brokers may look for a share coordinator, which the simulator does not have.
+            // Only brokers may look for a share coordinator, and the simulated brokers do not send this request.
             let denial =
                 call.cluster.need_on_cluster(tribunal::security::Operation::ClusterAction).err().filter(|_| request.key_type == 2);
             let refused = keys.into_iter().map(|key| not_found(key, denial.unwrap_or(ErrorCode::InvalidRequest))).collect();

@@ -1,7 +1,7 @@
 //! The Metadata, DescribeCluster and DescribeTopicPartitions APIs, which report broker addresses, topics, partitions and leaders.
 
 use tribunal::error::ErrorCode;
-use tribunal::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use tribunal::event::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 use tribunal::ids::{BrokerId, BrokerSet};
 use tribunal::protocol::{MetadataPartition, MetadataRequest as Query, MetadataResponse as Reply, MetadataTopic};
 use tribunal::security::{CLUSTER_NAME, Operation, ResourceKind};
@@ -227,5 +227,5 @@ fn numbers(brokers: impl Iterator<Item = BrokerId>) -> Vec<i32> {
 }
 
 pub(super) fn is_internal(topic: &str) -> bool {
-    topic == OFFSETS_TOPIC || topic == TRANSACTIONS_TOPIC
+    topic == OFFSETS_TOPIC || topic == TRANSACTIONS_TOPIC || topic == SHARE_STATE_TOPIC
 }

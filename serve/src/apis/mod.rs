@@ -29,6 +29,8 @@ mod producers;
 mod quotas;
 mod reasons;
 mod replicas;
+mod share_fetch;
+mod share_groups;
 mod topics;
 mod transaction_admin;
 mod transactions;
@@ -118,8 +120,15 @@ handlers! {
     69 consumer_group_describe ConsumerGroupDescribeRequest => consumer_groups::describe;
     74 list_config_resources ListConfigResourcesRequest => configs::list_resources;
     75 describe_topic_partitions DescribeTopicPartitionsRequest => metadata::describe_topic_partitions;
+    76 share_group_heartbeat ShareGroupHeartbeatRequest => share_groups::heartbeat;
+    77 share_group_describe ShareGroupDescribeRequest => share_groups::describe;
+    78 share_fetch ShareFetchRequest => share_fetch::fetch;
+    79 share_acknowledge ShareAcknowledgeRequest => share_fetch::acknowledge;
     80 add_raft_voter AddRaftVoterRequest => voters::add;
     81 remove_raft_voter RemoveRaftVoterRequest => voters::remove;
+    90 describe_share_group_offsets DescribeShareGroupOffsetsRequest => share_groups::describe_offsets;
+    91 alter_share_group_offsets AlterShareGroupOffsetsRequest => share_groups::alter_offsets;
+    92 delete_share_group_offsets DeleteShareGroupOffsetsRequest => share_groups::delete_offsets;
 
     disabled:
     38 create_delegation_token CreateDelegationTokenRequest => disabled::create_token;
@@ -127,10 +136,6 @@ handlers! {
     40 expire_delegation_token ExpireDelegationTokenRequest => disabled::expire_token;
     41 describe_delegation_token DescribeDelegationTokenRequest => disabled::describe_tokens;
     64 unregister_broker UnregisterBrokerRequest => disabled::unregister_broker;
-    76 share_group_heartbeat ShareGroupHeartbeatRequest => disabled::share_heartbeat;
-    77 share_group_describe ShareGroupDescribeRequest => disabled::describe_share_groups;
-    78 share_fetch ShareFetchRequest => disabled::share_fetch;
-    79 share_acknowledge ShareAcknowledgeRequest => disabled::share_acknowledge;
     83 initialize_share_group_state InitializeShareGroupStateRequest => disabled::initialize_share_state;
     84 read_share_group_state ReadShareGroupStateRequest => disabled::read_share_state;
     85 write_share_group_state WriteShareGroupStateRequest => disabled::write_share_state;
@@ -138,9 +143,6 @@ handlers! {
     87 read_share_group_state_summary ReadShareGroupStateSummaryRequest => disabled::read_share_summary;
     88 streams_group_heartbeat StreamsGroupHeartbeatRequest => disabled::streams_heartbeat;
     89 streams_group_describe StreamsGroupDescribeRequest => disabled::describe_streams_groups;
-    90 describe_share_group_offsets DescribeShareGroupOffsetsRequest => disabled::describe_share_offsets;
-    91 alter_share_group_offsets AlterShareGroupOffsetsRequest => disabled::alter_share_offsets;
-    92 delete_share_group_offsets DeleteShareGroupOffsetsRequest => disabled::delete_share_offsets;
 }
 
 /// Returns whether the brokers list an API in their ApiVersions responses.
@@ -168,8 +170,8 @@ pub(crate) fn served(key: i16, version: i16) -> ServedApi {
 }
 
 /// Groups consecutive items that belong to the same topic.
-fn by_topic<T>(items: impl Iterator<Item = (String, T)>) -> Vec<(String, Vec<T>)> {
-    let mut topics: Vec<(String, Vec<T>)> = Vec::new();
+fn by_topic<K: PartialEq, T>(items: impl Iterator<Item = (K, T)>) -> Vec<(K, Vec<T>)> {
+    let mut topics: Vec<(K, Vec<T>)> = Vec::new();
     for (topic, item) in items {
         match topics.last_mut().filter(|(last, _)| *last == topic) {
             Some((_, items)) => items.push(item),
@@ -189,8 +191,11 @@ mod tests {
 
     #[test]
     fn the_answers_of_every_served_api_can_be_harmed() {
-        // AlterClientQuotas (49) is missing, because the length of `ANSWERED_APIS` is part of its public type.
-        let served = SERVED.iter().filter(|key| ![49, versions::KEY, sasl::HANDSHAKE, sasl::AUTHENTICATE].contains(key));
+        // AlterClientQuotas (49) and the share group APIs are missing, because the length of `ANSWERED_APIS` is part of its public
+        // type.
+        let served = SERVED
+            .iter()
+            .filter(|key| ![49, 76, 77, 78, 79, 90, 91, 92, versions::KEY, sasl::HANDSHAKE, sasl::AUTHENTICATE].contains(key));
         let served: Vec<(&str, i16)> =
             served.filter_map(|key| NAMES.iter().find(|(known, _)| known == key).map(|(key, name)| (*name, *key))).collect();
         assert_eq!(ANSWERED_APIS.map(|(name, key)| (name, i16::from(key))).to_vec(), served);

@@ -7,7 +7,7 @@
 //! Source: Kafka's `ReplicationControlManager`, `StripedReplicaPlacer`, `ConfigurationControlManager`, `FeatureControlManager`,
 //! `Topic`.
 
-use tribunal::config::{GroupTimings, Owner, SYNONYMS};
+use tribunal::config::{GroupTimings, Owner, SYNONYMS, known};
 use tribunal::controller::{CLUSTER_PARTITIONS_MAX, is_legal_topic_name};
 use tribunal::error::ErrorCode;
 use tribunal::ids::BrokerId;
@@ -138,6 +138,9 @@ pub(super) fn of_configs(
             Some("Broker-level min.insync.replicas cannot be altered while ELR is enabled.".to_owned())
         }
         (ErrorCode::InvalidConfig, ConfigResource::Group(_)) => changes.iter().find_map(|(key, value)| {
+            if known::GROUP.contains(key) {
+                return None;
+            }
             if !GroupTimings::KEYS.contains(key) {
                 return Some(format!("Unknown group config name: {key}"));
             }
@@ -155,7 +158,7 @@ pub(super) fn of_configs(
         (ErrorCode::InvalidRequest, ConfigResource::Broker(_) | ConfigResource::Cluster) => {
             let is_fixed = |key: &str| {
                 Owner::Broker.keys().iter().any(|own| own.name == key)
-                    && !tribunal::config::known::AUTHORIZER.contains(&key)
+                    && !known::AUTHORIZER.contains(&key)
                     && !SYNONYMS.iter().any(|default| default.server == key)
             };
             let fixed: Vec<&str> = changes.iter().map(|(key, _)| *key).filter(|key| is_fixed(key)).collect();

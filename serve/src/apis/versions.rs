@@ -19,12 +19,13 @@ const SOFTWARE: i16 = 3;
 /// The `metadata.version` level of Kafka 4.3.
 const METADATA_VERSION: i16 = 30;
 /// The minimum and maximum supported level of each feature.
-const FEATURES: [(&str, i16, i16); 5] = [
+const FEATURES: [(&str, i16, i16); 6] = [
     ("group.version", 0, 1),
     ("metadata.version", 7, METADATA_VERSION),
     ("kraft.version", 0, 1),
     ("transaction.version", 0, 2),
     ("eligible.leader.replicas.version", 0, 1),
+    ("share.version", 0, 1),
 ];
 
 /// Returns the range of levels that a controller supports for a feature.
@@ -53,7 +54,7 @@ pub(super) fn api_versions(request: ApiVersionsRequest, call: &ClientCall<'_>) -
 
 fn answer(cluster: &BrokerCluster<'_>, at: Version) -> CallPlan {
     let level = |feature: &str| match feature {
-        "group.version" => 1,
+        "group.version" | "share.version" => 1,
         "metadata.version" => METADATA_VERSION,
         "kraft.version" => i16::from(cluster.variants.voter_uuid.is_on()),
         "transaction.version" if cluster.variants.transactions == TransactionRules::Version2 => 2,

@@ -4,7 +4,7 @@ use std::cell::Ref;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tribunal::event::Event;
+use tribunal::event::{Event, Fact, ShareFact};
 use tribunal::protocol::{MetadataRequest, MetadataResponse};
 use tribunal::security::{ANONYMOUS, Identity, Login};
 use tribunal::sim::world::World;
@@ -83,6 +83,11 @@ impl Host {
     pub(super) fn report_denial(&mut self, event: &Event) {
         if let Some(text) = refusals::text_of(event) {
             self.report(format!("rejected: {text}"));
+        } else if let Fact::Share(ShareFact::ShareStateTopicUnavailable { replication_factor, brokers }) = event.fact {
+            self.report(format!(
+                "share groups receive no records, because share.coordinator.state.topic.replication.factor ({replication_factor}) \
+                 exceeds the number of brokers ({brokers})"
+            ));
         }
     }
 

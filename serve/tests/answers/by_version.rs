@@ -4,6 +4,8 @@
 //! `kafka-errors.tsv` contains Apache Kafka's responses to the same requests. If `KAFKA_BOOTSTRAP` is set, this test queries the
 //! cluster at that address and regenerates `kafka-errors.tsv` instead of comparing against the file.
 
+mod shares;
+
 use std::fmt::{Debug, Write as _};
 
 use bytes::Bytes;
@@ -978,8 +980,10 @@ fn ask_all(cluster: &Cluster) -> String {
     let mut text = "api\twhat Kafka objects to\terrors from the first version to the last\n".to_owned();
     for api in APIS {
         let name = NAMES.iter().find(|(key, _)| *key == api.key).map_or("?", |(_, name)| name);
-        let situations =
-            [RECORDS, GROUPS, TRANSACTIONS, TOPICS, CLUSTER, USERS].into_iter().flatten().filter(|one| one.api == api.key);
+        let situations = [RECORDS, GROUPS, TRANSACTIONS, TOPICS, CLUSTER, USERS, shares::SHARES]
+            .into_iter()
+            .flatten()
+            .filter(|one| one.api == api.key);
         for (number, situation) in situations.enumerate() {
             let errors = (api.first..=api.last).map(|version| {
                 let own = format!("{name}-{number}-{version}");

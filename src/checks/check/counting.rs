@@ -4,7 +4,7 @@ use super::counts::Counts;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
     CleaningReason, ClientFact, ControllerFact, DiskFault, Event, Fact, GroupFact, LogFact, NetworkFact, RaftFact, ReplicaFact,
-    ResignReason, TransactionCall, TransactionFact, WorldFact,
+    ResignReason, SettleReason, ShareFact, TransactionCall, TransactionFact, WorldFact,
 };
 use tribunal_model::ids::{Incarnation, Offset};
 
@@ -20,6 +20,7 @@ impl Counts {
             Fact::Raft(fact) => self.count_raft(fact),
             Fact::World(fact) => self.count_world(fact),
             Fact::Group(fact) => self.count_group(fact),
+            Fact::Share(fact) => self.count_share(fact),
             Fact::Transaction(TransactionFact::TransactionTimedOut { .. }) => self.transactions_timed_out += 1,
             _ => {}
         }
@@ -37,6 +38,19 @@ impl Counts {
             }
             GroupFact::OffsetExpired { .. } => self.expired_offsets += 1,
             GroupFact::GroupProtocolChanged { .. } => self.protocol_changes += 1,
+            _ => {}
+        }
+    }
+
+    fn count_share(&mut self, fact: &ShareFact) {
+        match fact {
+            ShareFact::RecordsAcquired { records, .. } => {
+                self.share_deliveries += records.iter().map(|range| range.last.next().since(range.first)).sum::<u64>();
+            }
+            ShareFact::RecordsSettled { why: SettleReason::LockExpired, batches, .. } => {
+                self.share_expired += batches.iter().map(|batch| batch.last.next().since(batch.first)).sum::<u64>();
+            }
+            ShareFact::ShareRecordProcessed { .. } => self.processed += 1,
             _ => {}
         }
     }

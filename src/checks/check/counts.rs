@@ -3,7 +3,8 @@
 //!
 //! Each counter has a key in `--json` output (`isr_changes`) and a name in expectations (`isr-changes`). Counters whose names end
 //! in `us` hold simulated time in microseconds and are measured by [`crate::check::quorum::quorum_time`] and
-//! [`super::group::idle_time`]. [`super::counting`] updates all other counters.
+//! [`super::group::idle_time`]. [`super::share`] counts the records that share groups accepted or archived. [`super::counting`]
+//! updates all other counters.
 
 macro_rules! counts {
     ($($(#[doc = $doc:literal])+ $name:ident),* $(,)?) => {
@@ -208,4 +209,14 @@ counts! {
     transactions_timed_out,
     /// The number of times that a consumer detected the loss of its group membership.
     memberships_lost,
+    /// The number of offsets that members of share groups acquired, counting each delivery.
+    share_deliveries,
+    /// The number of records that members of share groups accepted.
+    share_accepted,
+    /// The number of records that members of share groups rejected.
+    share_rejected,
+    /// The number of records that share groups archived at the delivery count limit.
+    share_exhausted,
+    /// The number of records whose lock expired in a share group.
+    share_expired,
 }

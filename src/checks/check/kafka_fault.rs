@@ -45,6 +45,9 @@ pub enum KafkaFault {
     /// The quorum leader resigned before it had replicated its own removal from the voters. It no longer stands for election, and it
     /// rejects the other candidates because their logs are shorter.
     RemovedLeader,
+    /// A retried write moved the stored start offset of a share partition backward. The share coordinator had already discarded the
+    /// state of the records in between, so the next partition leader delivered them again.
+    StaleShareWrite,
 }
 
 impl KafkaFault {
@@ -63,6 +66,7 @@ impl KafkaFault {
         Self::FormerCoordinator,
         Self::LostDowngradeRebalance,
         Self::RemovedLeader,
+        Self::StaleShareWrite,
     ];
 
     /// Returns the name of the scenario that demonstrates the bug, in the form that `tribunal run` accepts.
@@ -82,6 +86,7 @@ impl KafkaFault {
             Self::FormerCoordinator => "found/former-coordinator",
             Self::LostDowngradeRebalance => "found/downgrade-loses-one",
             Self::RemovedLeader => "found/removed-leader",
+            Self::StaleShareWrite => "found/stale-share-write",
         }
     }
 
@@ -91,6 +96,7 @@ impl KafkaFault {
             Self::RemovedLeader => {
                 "the quorum leader resigned while it was being removed from the voters, and no new leader was elected"
             }
+            Self::StaleShareWrite => "a retried write moved a share group's start offset backward, so records were delivered again",
             Self::TwoOwners => "a topic was recreated, and two members temporarily read the same partition",
             Self::SkippedAtFirst => "a topic was recreated, and a consumer group skipped its first records",
             Self::AnyFirstSequence => "a new leader accepted a producer's later batch before the earlier batches",

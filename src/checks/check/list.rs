@@ -15,6 +15,10 @@ use super::group::processed::{ProcessedAtLeastOnce, ProcessedAtMostOnce};
 use super::promises::Promises;
 use super::rights::no_read_without_right::NoReadWithoutRight;
 use super::rights::refused_write_not_stored::RefusedWriteNotStored;
+use super::share::completes::ShareCompletes;
+use super::share::no_redelivery::ShareNoRedelivery;
+use super::share::one_holder::ShareOneHolder;
+use super::share::start_offset::ShareStartOffset;
 use super::storage::compaction_contract::CompactionContract;
 use super::storage::reader_up_to_date::ReaderUpToDate;
 use super::storage::retention_contract::RetentionContract;
@@ -211,6 +215,10 @@ checks! {
     one_owner_per_partition: OneOwnerPerPartition,
     processed: ProcessedAtLeastOnce,
     processed_at_most_once: ProcessedAtMostOnce,
+    share_one_holder: ShareOneHolder,
+    share_no_redelivery: ShareNoRedelivery,
+    share_start_offset: ShareStartOffset,
+    share_completes: ShareCompletes,
     election_safety: ElectionSafety,
     single_vote_per_epoch: SingleVotePerEpoch,
     one_voter_change: OneVoterChange,

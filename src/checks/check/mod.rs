@@ -14,6 +14,7 @@
 //! | `clients` | Each record is stored and read once, in order. |
 //! | `transactions` | Transactions are atomic. |
 //! | `group` | Each partition has one owner in a consumer group. |
+//! | `share` | A share group delivers each record until it is acknowledged or archived. |
 //! | `rights` | No client reads or writes without an ACL that allows it. |
 //! | `storage` | Retention and compaction delete only the records that they are allowed to delete. |
 //! | `quorum` | The metadata quorum follows the rules of its protocol. |
@@ -43,6 +44,7 @@ mod promises;
 mod quorum;
 mod replicas;
 mod rights;
+mod share;
 mod shared;
 mod storage;
 mod transactions;

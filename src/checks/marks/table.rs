@@ -10,7 +10,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
     ApiKey, CleaningReason, ClientFact, CloseReason, ControllerFact, CrashKind, DropReason, Event, Fact, FaultFact, GroupFact,
     GroupState, LeaveReason, LogFact, NetworkFact, PositionReason, QuorumRole, RaftFact, ReplicaFact, ResignReason,
-    RetentionReason, TransactionCall, TransactionFact, TransactionState, TruncationReason, WorldFact,
+    RetentionReason, SettleReason, ShareFact, TransactionCall, TransactionFact, TransactionState, TruncationReason, WorldFact,
 };
 use tribunal_model::ids::{Incarnation, LeaderEpoch, Offset, ProcessId, TopicPartition};
 
@@ -452,5 +452,19 @@ marks! {
             TransactionFact::TransactionRefused { code: ErrorCode::InvalidTxnState, .. },
         "transactional-id-expires" "A transactional.id expires because it has been unused for too long."
             TransactionFact::TransactionalIdExpired { .. },
+    }
+    share: Share {
+        "share-lock-expired" "A share group's lock on a record expires."
+            ShareFact::RecordsSettled { why: SettleReason::LockExpired, .. },
+        "share-session-closed-with-records" "A share session ends while its member holds records."
+            ShareFact::RecordsSettled { why: SettleReason::SessionClosed, .. },
+        "share-delivery-limit" "A share group archives a record at the delivery count limit."
+            ShareFact::RecordsSettled { why, batches, .. } if why.is_release() && batches.iter().any(|it| it.state.is_terminal()),
+        "share-state-reloaded" "A new leader loads the stored state of records in flight."
+            ShareFact::SharePartitionLoaded { epoch, batches, .. } if epoch.0 > 0 && !batches.is_empty(),
+        "share-acknowledgment-late" "A member acknowledges a record that it no longer holds."
+            ShareFact::AcknowledgmentRefused { code: ErrorCode::InvalidRecordState, .. },
+        "share-leader-fenced" "The share coordinator fences a former leader's write."
+            ShareFact::AcknowledgmentRefused { code: ErrorCode::NotLeaderOrFollower, .. },
     }
 }

@@ -11,8 +11,8 @@ use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use crate::trace::find;
 use tribunal_model::event::{
-    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupState, LogFact, Names, RaftFact, ReplicaFact,
-    TransactionFact, WorldFact,
+    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupState, LogFact, Names, RaftFact, ReplicaFact, SettleReason,
+    ShareFact, TransactionFact, WorldFact,
 };
 use tribunal_model::event::{counted, event_at, is_internal};
 use tribunal_model::ids::{Step, TopicId, TopicPartition};
@@ -111,6 +111,10 @@ enum FoldSubject {
     Failure,
     /// A server rejected a request.
     Refusal,
+    /// An application could not process a record, or did not finish before its lock expired.
+    Unprocessed,
+    /// A share group archived records.
+    Archiving,
     /// A consumer group completed a rebalance.
     Stable,
     /// Any other step of a rebalance.
@@ -137,6 +141,8 @@ impl FoldSubject {
             Self::Truncation => ("truncation", ""),
             Self::Failure => ("failed request", ""),
             Self::Refusal => ("rejected request", ""),
+            Self::Unprocessed => ("processing failure", ""),
+            Self::Archiving => ("archiving step", ""),
             Self::Sent => ("record", " sent"),
             Self::Acknowledged => ("acknowledgment", ""),
             Self::Read => ("record", " read"),
@@ -158,6 +164,7 @@ impl FoldSubject {
                 Importance::Routine
             }
             Self::Stable | Self::Other => Importance::Other,
+            Self::Unprocessed | Self::Archiving => Importance::Key,
             Self::Fault | Self::Recovery | Self::Election | Self::Isr | Self::Truncation | Self::Failure | Self::Refusal => {
                 Importance::Key
             }
@@ -295,6 +302,7 @@ fn subject(fact: &Fact) -> FoldSubject {
             GroupFact::GroupStateChanged { state: GroupState::Stable, .. } => FoldSubject::Stable,
             _ => FoldSubject::Rebalance,
         },
+        Fact::Share(fact) => share_subject(fact),
         Fact::Transaction(fact) => match fact {
             TransactionFact::TransactionRefused { .. } | TransactionFact::TransactionTimedOut { .. } => FoldSubject::Refusal,
             _ => FoldSubject::Other,
@@ -339,12 +347,29 @@ fn subject(fact: &Fact) -> FoldSubject {
     }
 }
 
+fn share_subject(fact: &ShareFact) -> FoldSubject {
+    match fact {
+        ShareFact::AcknowledgmentRefused { .. }
+        | ShareFact::ShareStateTopicUnavailable { .. }
+        | ShareFact::ShareMembershipFailed { .. } => FoldSubject::Refusal,
+        ShareFact::ShareAcknowledgmentFailed { .. } | ShareFact::ShareStartOffsetMovedBack { .. } => FoldSubject::Failure,
+        ShareFact::RecordsAcquired { .. } => FoldSubject::Read,
+        ShareFact::ShareRecordProcessed { .. } => FoldSubject::Processed,
+        ShareFact::ShareRecordFailed { .. } | ShareFact::RecordsSettled { why: SettleReason::LockExpired, .. } => {
+            FoldSubject::Unprocessed
+        }
+        ShareFact::ArchivingStarted { .. } => FoldSubject::Archiving,
+        _ => FoldSubject::Other,
+    }
+}
+
 fn client_subject(fact: &ClientFact) -> FoldSubject {
     match fact {
         ClientFact::SendInvoked { .. } => FoldSubject::Sent,
         ClientFact::SendAcknowledged { .. } => FoldSubject::Acknowledged,
         ClientFact::PollReturned { .. } => FoldSubject::Read,
         ClientFact::RecordProcessed { .. } => FoldSubject::Processed,
+        ClientFact::RecordFailed { .. } => FoldSubject::Unprocessed,
         ClientFact::TruncationDetected { .. } => FoldSubject::Truncation,
         ClientFact::CommitInvoked { .. } | ClientFact::CommitAnswered { code: None, .. } => FoldSubject::Commit,
         ClientFact::PositionSet { .. }
@@ -422,6 +447,9 @@ fn describe(beats: &[Beat], events: &[Event], names: &Names) -> String {
     for (beat, event) in beats.iter().zip(folded()) {
         *counts.entry(beat.subject).or_default() += match &event.fact {
             Fact::Client(ClientFact::PollReturned { poll }) => poll.records.len(),
+            Fact::Share(ShareFact::RecordsAcquired { records, .. }) => {
+                records.iter().map(|range| (range.first.0..=range.last.0).count()).sum()
+            }
             _ => 1,
         };
     }

@@ -16,12 +16,11 @@
 //! Kafka differs: if the connection is lost, Kafka retries the request for one minute. This broker drops the request, and the next
 //! client request triggers another attempt.
 //!
-//! Not modeled: topic creation quotas, and the special configuration of `__share_group_state`. The simulator creates
-//! `__share_group_state` like any other topic.
+//! Not modeled: topic creation quotas.
 
 use super::Broker;
 use tribunal_model::context::Context;
-use tribunal_model::event::{OFFSETS_TOPIC, Purpose, TRANSACTIONS_TOPIC};
+use tribunal_model::event::{OFFSETS_TOPIC, Purpose, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 use tribunal_model::ids::CorrelationId;
 use tribunal_model::protocol::{CreateTopicsRequest, NewTopic};
 use tribunal_model::time::Instant;
@@ -99,6 +98,17 @@ impl Broker {
                     pair("segment.bytes", config.transactions_topic_segment_bytes.to_string()),
                     pair("min.insync.replicas", config.transactions_topic_min_isr.to_string()),
                     pair("unclean.leader.election.enable", "false".to_owned()),
+                ],
+            ),
+            // The records of a share partition are updates that build on each other, so the topic is neither compacted nor expired.
+            SHARE_STATE_TOPIC => (
+                config.share_topic_partitions,
+                config.share_topic_replication,
+                vec![
+                    pair("cleanup.policy", "delete".to_owned()),
+                    pair("segment.bytes", config.share_topic_segment_bytes.to_string()),
+                    pair("min.insync.replicas", config.share_topic_min_isr.to_string()),
+                    pair("retention.ms", "-1".to_owned()),
                 ],
             ),
             _ => (config.num_partitions, config.default_replication_factor, Vec::new()),

@@ -1,4 +1,4 @@
-//! Handles FindCoordinator requests and gives the group and transaction coordinators access to the broker.
+//! Handles FindCoordinator requests and gives the group, transaction and share coordinators access to the broker.
 //!
 //! Each group ID hashes to a partition of `__consumer_offsets`, and each transactional ID hashes to a partition of
 //! `__transaction_state`. The leader of that partition is the coordinator for the ID.
@@ -11,9 +11,11 @@
 use std::sync::Arc;
 
 use super::Broker;
+use super::share::Shares;
 use crate::controller::image::MetadataImage;
 use crate::coordinator::GroupCoordinator;
 use crate::coordinator::context::CoordinatorContext;
+use crate::coordinator::share::ShareCoordinator;
 use crate::coordinator::transaction::TransactionCoordinator;
 use crate::handler::Handler;
 use tribunal_model::context::{Context, ReplyTo};
@@ -40,16 +42,12 @@ impl Broker {
         if id.is_empty() {
             return Err(unnamed);
         }
-        let Some((topic, partitions)) = internal_topic(name, &self.core.image) else {
+        if internal_topic(name, &self.core.image).is_none() {
             // The first FindCoordinator request triggers the creation of the internal topic. The client retries until the topic's
             // partitions have leaders.
             self.create_topics_on_demand([name].into_iter(), cx);
-            return Err(ErrorCode::CoordinatorNotAvailable);
-        };
-        let partition = TopicPartition::new(topic, offsets_partition(id, partitions));
-        let leader = self.core.image.partition(partition).and_then(|facts| facts.leader);
-        // The metadata may still list a fenced leader, which the client would not be able to reach.
-        leader.filter(|leader| self.core.image.alive().contains(*leader)).ok_or(ErrorCode::CoordinatorNotAvailable)
+        }
+        coordinator_in(name, id, &self.core.image).ok_or(ErrorCode::CoordinatorNotAvailable)
     }
 
     pub(super) fn coordinate_groups(
@@ -57,7 +55,11 @@ impl Broker {
         cx: &mut Context<'_>,
         work: impl FnOnce(&mut GroupCoordinator, &mut CoordinatorContext<'_, '_>),
     ) {
-        self.coordinate(cx, |groups, _, ctx| work(groups, ctx));
+        self.coordinate(cx, |groups, _, _, ctx| work(groups, ctx));
+        let tasks = self.groups.coordinator.take_share_tasks();
+        if !tasks.is_empty() {
+            self.start_share_tasks(tasks, cx);
+        }
     }
 
     pub(super) fn coordinate_transactions(
@@ -65,7 +67,15 @@ impl Broker {
         cx: &mut Context<'_>,
         work: impl FnOnce(&mut TransactionCoordinator, &mut CoordinatorContext<'_, '_>),
     ) {
-        self.coordinate(cx, |_, transactions, ctx| work(transactions, ctx));
+        self.coordinate(cx, |_, transactions, _, ctx| work(transactions, ctx));
+    }
+
+    pub(super) fn coordinate_shares(
+        &mut self,
+        cx: &mut Context<'_>,
+        work: impl FnOnce(&mut ShareCoordinator, &mut CoordinatorContext<'_, '_>),
+    ) {
+        self.coordinate(cx, |_, _, shares, ctx| work(&mut shares.get_or_insert_default().coordinator, ctx));
     }
 
     /// Gives a coordinator access to this broker for the duration of one call. If the coordinator appends records, this method then
@@ -73,7 +83,7 @@ impl Broker {
     fn coordinate(
         &mut self,
         cx: &mut Context<'_>,
-        work: impl FnOnce(&mut GroupCoordinator, &mut TransactionCoordinator, &mut CoordinatorContext<'_, '_>),
+        work: impl FnOnce(&mut GroupCoordinator, &mut TransactionCoordinator, &mut Option<Box<Shares>>, &mut CoordinatorContext<'_, '_>),
     ) {
         let setup = Arc::clone(&self.core.setup);
         let mut ctx = CoordinatorContext {
@@ -90,7 +100,7 @@ impl Broker {
             appended: Vec::new(),
             markers: Vec::new(),
         };
-        work(&mut self.groups.coordinator, &mut self.transactions.coordinator, &mut ctx);
+        work(&mut self.groups.coordinator, &mut self.transactions.coordinator, &mut self.shares, &mut ctx);
         let (appended, markers) = (std::mem::take(&mut ctx.appended), std::mem::take(&mut ctx.markers));
         // Complete the delayed requests only after the coordinator has released its borrow, because they need the whole broker.
         for (partition, appended) in appended {
@@ -104,6 +114,14 @@ impl Broker {
             self.transactions.markers.add(leader, marker, cx);
         }
     }
+}
+
+/// Returns the leader of the partition of an internal topic to which `key` hashes.
+pub(super) fn coordinator_in(topic: &str, key: &str, image: &MetadataImage) -> Option<BrokerId> {
+    let (topic, partitions) = internal_topic(topic, image)?;
+    let leader = image.partition(TopicPartition::new(topic, offsets_partition(key, partitions)))?.leader;
+    // The metadata may still list a fenced leader, which the client would not be able to reach.
+    leader.filter(|leader| image.alive().contains(*leader))
 }
 
 /// Returns the ID and partition count of an internal topic, or `None` if the topic has no partitions yet.

@@ -28,6 +28,7 @@
 //!   each handle one API.
 //! * [`forwarding`] forwards requests to the controller, and [`release`] completes delayed requests.
 //! * `coordination` handles FindCoordinator requests. [`groups`] and `transactions` host the two coordinators.
+//! * `share` serves share groups and hosts the share coordinator.
 //! * `verification` checks whether a batch may start a transaction, and `peers` sends those checks to other brokers.
 //! * `auto_topics` creates topics automatically, and `producer_ids` assigns IDs to idempotent producers.
 //! * [`lifecycle`] handles registration and heartbeats, and the `shutdown` module performs the final step of a clean shutdown.
@@ -68,6 +69,7 @@ mod retention;
 pub mod roles;
 pub mod router;
 mod security;
+mod share;
 mod shutdown;
 mod source;
 mod transactions;
@@ -96,6 +98,7 @@ use producer_ids::ProducerIdSource;
 use quotas::Quotas;
 use replicator::Replicator;
 use roles::NewPartitions;
+use share::Shares;
 use source::MetadataSource;
 use transactions::Transactions;
 use upkeep::Upkeep;
@@ -130,6 +133,7 @@ pub struct Broker {
     new_partitions: NewPartitions,
     guard: Guard,
     quotas: Quotas,
+    shares: Option<Box<Shares>>,
 }
 
 impl Broker {
@@ -163,6 +167,7 @@ impl Broker {
             new_partitions: NewPartitions::default(),
             guard: Guard::default(),
             quotas: Quotas::default(),
+            shares: None,
         }
     }
 
@@ -221,6 +226,7 @@ impl Broker {
             Purpose::ToController => self.handle_controller_response(correlation, response, cx),
             Purpose::Transactions => self.handle_peer_response(correlation, &response, cx),
             Purpose::Markers => self.handle_markers_response(from, &response, cx),
+            Purpose::ShareState => self.handle_share_state_response(correlation, response, cx),
             Purpose::Client
             | Purpose::Quorum
             | Purpose::Coordinator
@@ -244,6 +250,7 @@ impl Broker {
             Purpose::ToController => self.handle_controller_disconnect(cx),
             Purpose::Transactions => self.handle_peer_disconnect(from, cx),
             Purpose::Markers => self.handle_markers_disconnect(from, cx),
+            Purpose::ShareState => self.handle_share_state_disconnect(from, cx),
             Purpose::Client
             | Purpose::Quorum
             | Purpose::Coordinator
@@ -291,6 +298,7 @@ impl Broker {
         self.handle_upkeep_deadline(cx);
         self.handle_group_deadline(cx);
         self.handle_transaction_deadline(cx);
+        self.handle_share_deadline(cx);
     }
 }
 
@@ -309,6 +317,7 @@ impl Machine for Broker {
             Input::Command(Command::RemoveMember(group, member)) => {
                 self.coordinate_groups(cx, |coordinator, ctx| coordinator.remove_member(&group, &member, ctx));
             }
+            Input::Command(Command::ConnectionClosed(connection)) => self.handle_closed_connection(connection, cx),
             Input::Command(_) => panic!("scenarios send this command only to clients"),
         }
         self.settle_disks(cx);
@@ -334,6 +343,7 @@ impl Machine for Broker {
             self.groups.next_deadline(),
             self.transactions.next_deadline(),
             self.new_partitions.next_deadline(),
+            self.shares.as_ref().and_then(|shares| shares.next_deadline()),
         ];
         // This method runs after every call to `step`, so it avoids branches by comparing plain integers instead of `Option`
         // values.

@@ -41,6 +41,7 @@ impl Broker {
         self.release_fetches(&consumers, partition, moved, cx);
         self.complete_group_writes(partition, cx);
         self.complete_transaction_writes(partition, cx);
+        self.follow_share_commit(partition, cx);
     }
 
     /// Completes DeleteRecords requests after a follower has reported a higher log start offset.
@@ -56,6 +57,7 @@ impl Broker {
         self.release_fetches(&[self.purgatory.follower_fetches(), &waiting.consumers].concat(), partition, removed, cx);
         self.follow_group_role(partition, cx);
         self.follow_transaction_role(partition, cx);
+        self.follow_share_role(partition, cx);
     }
 
     /// Completes delayed requests after a replica's role or leader epoch has changed.
@@ -79,6 +81,7 @@ impl Broker {
         }
         self.follow_group_role(partition, cx);
         self.follow_transaction_role(partition, cx);
+        self.follow_share_role(partition, cx);
     }
 
     /// Completes the requests that have timed out. Fetches return the available records, and other requests fail with

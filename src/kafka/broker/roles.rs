@@ -115,6 +115,7 @@ impl Broker {
                 for index in 0..*partitions {
                     self.drop_replica(TopicPartition::new(*topic, PartitionIndex(index)), &image, cx);
                 }
+                self.delete_share_state_of(*topic, cx);
             }
             Change::ConfigChanged(ConfigResource::Topic(name)) => {
                 if let Some(topic) = self.core.image.topic_by_name(name).map(|topic| topic.id) {

@@ -20,6 +20,7 @@ impl Broker {
                 Request::InitProducerId(init) if init.transactional_id.is_none() => self.handle_init_producer_id(reply_to, cx),
                 _ => self.handle_transaction_request(reply_to, &request, cx),
             },
+            Responder::ShareCoordinator => self.handle_share_state_request(reply_to, &request, cx),
             Responder::Controller | Responder::Quorum if matches!(reply_to.purpose, Purpose::Client | Purpose::Service(_)) => {
                 self.forwarding.forward(&self.core, reply_to, request, cx);
             }

@@ -479,6 +479,7 @@ impl Machine for Admin {
                 | Command::Consume(_)
                 | Command::Service(_)
                 | Command::RemoveMember(..)
+                | Command::ConnectionClosed(_)
                 | Command::ShutDown,
             ) => {
                 unreachable!("scenario validation sends only admin commands to an admin client")

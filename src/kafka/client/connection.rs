@@ -91,6 +91,8 @@ pub(super) enum ApplicationTimer {
     AutoCommit,
     /// Fires when the application should replace its failed producer.
     Replace,
+    /// Fires when a share consumer should renew its locks.
+    Renew,
 }
 
 /// The destination, timeout and tag of an outgoing request.

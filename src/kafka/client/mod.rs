@@ -19,6 +19,7 @@
 //! | Processing polled records | [`application`] |
 //! | Consumer group membership | `membership` and the group files in [`consumer`] |
 //! | Assigning partitions to group members | [`assignor`] |
+//! | The share consumer and its application | [`share`] |
 //! | Leader discovery | `metadata` |
 //! | In-flight requests, timeouts and retries | `connection`, `backoff` |
 //! | Clients used by a user program | [`service`] |
@@ -52,5 +53,6 @@ mod sender;
 mod sequences;
 pub mod service;
 mod setup;
+pub mod share;
 pub mod transaction;
 mod transaction_operation;

@@ -328,6 +328,7 @@ impl Machine for Producer {
                 | Command::Consume(_)
                 | Command::Service(_)
                 | Command::RemoveMember(..)
+                | Command::ConnectionClosed(_)
                 | Command::ShutDown,
             ) => {
                 unreachable!("scenario validation sends only producer commands to a producer")

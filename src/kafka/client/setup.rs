@@ -2,6 +2,7 @@
 
 use super::application::ApplicationSetup;
 use super::calls::TransactionPlan;
+use super::share::ShareSetup;
 use tribunal_model::config::{ConsumerConfig, ProducerConfig, Variants};
 use tribunal_model::context::SeekTo;
 use tribunal_model::ids::{BrokerId, Offset, PartitionIndex, ProcessId};
@@ -44,6 +45,10 @@ pub struct ConsumerSetup {
     pub pattern: Option<String>,
     /// The application's behavior between polls.
     pub application: ApplicationSetup,
+    /// The key or value of the records that the application cannot process.
+    pub fails_on: Option<bytes::Bytes>,
+    /// The settings of a consumer that subscribes as a member of a share group instead of a consumer group.
+    pub share: Option<ShareSetup>,
     /// The flags that select between current and historical Kafka behavior.
     pub variants: Variants,
 }
@@ -71,5 +76,12 @@ impl From<SeekTo> for StartFrom {
             SeekTo::Timestamp(timestamp) => Self::Timestamp(timestamp),
             SeekTo::Offset(offset) => Self::Offset(offset),
         }
+    }
+}
+
+impl ConsumerSetup {
+    /// Returns whether the application cannot process a record.
+    pub(super) fn fails(&self, key: Option<&bytes::Bytes>, value: Option<&bytes::Bytes>) -> bool {
+        self.fails_on.as_ref().is_some_and(|text| [key, value].contains(&Some(text)))
     }
 }

@@ -12,7 +12,7 @@
 //!
 //! The simulator does not model policies, client configurations, or the APPEND and SUBTRACT operations on list values.
 
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::admin::ItemDecision;
 use super::basis::Basis;
@@ -75,6 +75,19 @@ pub(super) fn decide_changes(basis: &Basis<'_>, request: &IncrementalAlterConfig
             refused.entry(&change.resource).or_insert(code);
         }
     }
+    let groups: SortedSet<&ConfigResource> = request
+        .changes
+        .iter()
+        .map(|change| &change.resource)
+        .filter(|resource| matches!(resource, ConfigResource::Group(_)))
+        .collect();
+    for group in groups.iter().copied() {
+        let changes = request.changes.iter().filter(|change| change.resource == *group);
+        let changes = changes.map(|change| (change.key.as_str(), change.value.as_deref()));
+        if basis.image.check_share_config(group, changes, &basis.setup.config).is_err() {
+            refused.entry(group).or_insert(ErrorCode::InvalidConfig);
+        }
+    }
     let decide = |change: &ConfigChange| {
         let ConfigChange { resource, key, value } = change.clone();
         let result = match refused.get(&resource) {
@@ -117,7 +130,7 @@ fn validate_change(basis: &Basis<'_>, change: &ConfigChange) -> Result<(), Error
     }
 }
 
-/// Kafka differs: Kafka also enforces bounds on these values, such as `group.consumer.min.session.timeout.ms`.
+/// Kafka differs: Kafka also enforces bounds on the values for consumer groups, such as `group.consumer.min.session.timeout.ms`.
 fn validate_group_key(key: &str, value: Option<&str>) -> Result<(), ErrorCode> {
     if known::GROUP.contains(&key) {
         return Ok(());

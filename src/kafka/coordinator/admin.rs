@@ -1,5 +1,6 @@
-//! Handles the admin requests for groups: DescribeGroups, ConsumerGroupDescribe, ListGroups and DeleteGroups. The describe and list
-//! requests read the coordinator's in-memory state. DeleteGroups writes tombstones for an empty group and its offsets.
+//! Handles the admin requests for groups: DescribeGroups, ConsumerGroupDescribe, ShareGroupDescribe, ListGroups and
+//! DeleteGroups. The describe and list requests read the coordinator's in-memory state. DeleteGroups
+//! writes tombstones for an empty group and its offsets.
 
 use super::GroupCoordinator;
 use super::context::CoordinatorContext;
@@ -15,7 +16,8 @@ use tribunal_model::event::{GroupFact, GroupId, GroupKind, GroupState};
 use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::protocol::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest,
-    DescribeGroupsResponse, DescribedGroup, DescribedMember, ListGroupsRequest, ListGroupsResponse,
+    DescribeGroupsResponse, DescribedGroup, DescribedMember, ListGroupsRequest, ListGroupsResponse, Refusable as _,
+    ShareGroupDescribeRequest, ShareGroupDescribeResponse,
 };
 use tribunal_model::time::Timestamp;
 
@@ -45,6 +47,19 @@ impl TryHandler<ConsumerGroupDescribeRequest> for GroupCoordinator {
     }
 }
 
+impl TryHandler<ShareGroupDescribeRequest> for GroupCoordinator {
+    fn try_handle(
+        &mut self,
+        request: &ShareGroupDescribeRequest,
+        reply_to: ReplyTo,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) -> Result<(), ErrorCode> {
+        let groups = request.groups.iter().map(|id| (id.clone(), self.describe(id, GroupKind::Share, ctx))).collect();
+        ctx.reply(reply_to, ShareGroupDescribeResponse { groups }.into());
+        Ok(())
+    }
+}
+
 impl TryHandler<ListGroupsRequest> for GroupCoordinator {
     fn try_handle(
         &mut self,
@@ -65,16 +80,45 @@ impl TryHandler<ListGroupsRequest> for GroupCoordinator {
 }
 
 impl TryHandler<DeleteGroupsRequest> for GroupCoordinator {
-    /// Deletes the groups and responds once the tombstones are committed in all affected partitions.
     fn try_handle(
         &mut self,
         request: &DeleteGroupsRequest,
         reply_to: ReplyTo,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
+        self.delete_groups(request, &[], reply_to, ctx);
+        Ok(())
+    }
+}
+
+impl GroupCoordinator {
+    /// Deletes the groups and responds once the tombstones are committed in all affected partitions.
+    ///
+    /// The state of a share group is deleted first, after which this method is called again. `failed` lists the share groups whose
+    /// state could not be deleted.
+    pub(super) fn delete_groups(
+        &mut self,
+        request: &DeleteGroupsRequest,
+        failed: &[(GroupId, Option<ErrorCode>)],
+        reply_to: ReplyTo,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) {
+        let failure = |id: &GroupId| failed.iter().find(|(other, _)| other == id).and_then(|(_, error)| *error);
+        for id in request.groups.iter().filter(|id| failure(id).is_none()) {
+            let Ok(shard_id) = self.shard_of(id, ctx) else { continue };
+            let Ok(group) = self.share_group(shard_id, id, false) else { continue };
+            if group.members.is_empty() && !group.partitions.is_empty() {
+                let response = DeleteGroupsResponse { groups: failed.to_vec() }.into();
+                let reply = PendingReply { reply_to, response, request: request.clone().into() };
+                if let Err(code) = self.delete_share_state(shard_id, (id, group), |_| true, reply, ctx) {
+                    ctx.reply(reply_to, request.refused(code));
+                }
+                return;
+            }
+        }
         let (mut groups, mut writes) = (Vec::new(), Vec::new());
         for id in &request.groups {
-            let deleted = self.delete_group(id, ctx);
+            let deleted = failure(id).map_or_else(|| self.delete_group(id, ctx), Err);
             writes.extend(deleted.ok());
             groups.push((id.clone(), deleted.err()));
         }
@@ -86,11 +130,8 @@ impl TryHandler<DeleteGroupsRequest> for GroupCoordinator {
             }
             None => ctx.reply(reply_to, response),
         }
-        Ok(())
     }
-}
 
-impl GroupCoordinator {
     /// Describes a group that uses the given protocol. Returns GROUP_ID_NOT_FOUND if the group does not exist. As in Kafka,
     /// GROUP_ID_NOT_FOUND is also returned if the group uses a different protocol. Errors from `shard_of` are propagated.
     fn describe(&mut self, id: &GroupId, kind: GroupKind, ctx: &CoordinatorContext<'_, '_>) -> Result<DescribedGroup, ErrorCode> {
@@ -108,6 +149,7 @@ impl GroupCoordinator {
         Ok(match group {
             Group::Classic(group) => describe_classic(group),
             Group::Consumer(group) => group.describe(ctx.environment(id)),
+            Group::Share(group) => group.describe(ctx.topics),
         })
     }
 

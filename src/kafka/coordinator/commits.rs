@@ -199,6 +199,7 @@ impl GroupCoordinator {
                 group.check_commit(&request.member, request.epoch, partitions)
             }
             Some(Group::Consumer(_)) => Ok(()),
+            Some(Group::Share(_)) => Err(ErrorCode::GroupIdNotFound),
         }
     }
 }

@@ -12,7 +12,7 @@ use super::topics::TopicsView;
 use super::transaction::MarkerToSend;
 use crate::controller::image::MetadataImage;
 use crate::replica::{Appended, Membership, Partitions};
-use tribunal_model::config::{BrokerConfig, GroupTimings, Variants};
+use tribunal_model::config::{BrokerConfig, GroupTimings, ShareGroupConfig, Variants};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Acks, GroupId};
@@ -56,6 +56,10 @@ impl<'a> CoordinatorContext<'a, '_> {
         let own = ConfigResource::Group(group.clone());
         let timings = GroupTimings::new(self.config, self.image.config_of(&own));
         Environment { topics: self.topics, config: self.config, timings, now: self.cx.mono() }
+    }
+
+    pub(super) fn share_config(&self, group: &GroupId) -> ShareGroupConfig {
+        ShareGroupConfig::new(self.config, self.image.config_of(&ConfigResource::Group(group.clone())))
     }
 
     /// Appends a coordinator's batch with `acks=all` and returns the offset after the batch.

@@ -12,7 +12,7 @@
 //!
 //! Source: Kafka's `GroupCoordinatorService`; KIP-848.
 //!
-//! This module does not model share groups, streams groups or quotas.
+//! This module does not model streams groups or quotas.
 //!
 //! | Topic | File |
 //! |---|---|
@@ -22,6 +22,8 @@
 //! | Request handlers | `requests`, `commits`, `admin` |
 //! | The classic group protocol | [`group::classic`] |
 //! | The consumer group protocol (KIP-848) | [`group::consumer`], [`assignor`] |
+//! | Share groups (KIP-932) | [`group::share`], `share_groups`, [`share_tasks`], `share_admin` |
+//! | The share coordinator | [`share`] |
 //! | Transactional offset commits | `transactional` |
 //! | Migrating a group between protocols | `handover`, [`group::consumer`] |
 //! | Stored records and their replay after a failover | [`records`], `shard` |
@@ -42,6 +44,10 @@ pub mod records;
 mod requests;
 pub mod runtime;
 mod shard;
+pub mod share;
+mod share_admin;
+mod share_groups;
+pub mod share_tasks;
 mod timers;
 pub mod topics;
 pub mod transaction;
@@ -58,4 +64,6 @@ pub struct GroupCoordinator {
     runtime: Runtime<CoordinatorShard>,
     /// A counter used to generate unique member IDs.
     next_member: u32,
+    /// The tasks that the broker has not taken yet.
+    share_tasks: Vec<share_tasks::ShareTask>,
 }

@@ -16,6 +16,7 @@ use bytes::Bytes;
 
 use super::group::classic::GroupMetadataValue;
 use super::group::consumer::{ClassicMemberMetadata, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata, MemberState};
+use super::group::share::ShareGroupRecord;
 use super::offsets::StoredOffset;
 use tribunal_model::error::StorageError;
 use tribunal_model::event::canonical::{Field, record_fields, tagged_enum};
@@ -31,13 +32,15 @@ pub enum GroupRecord {
     Classic(GroupId, Option<Arc<GroupMetadataValue>>),
     /// A record that stores part of the state of a consumer-protocol group.
     Consumer(GroupId, ConsumerRecord),
+    /// A record that stores part of the state of a share group.
+    Share(GroupId, ShareGroupRecord),
 }
 
 impl GroupRecord {
     #[must_use]
     pub fn group(&self) -> &GroupId {
         match self {
-            Self::Offset(group, ..) | Self::Classic(group, _) | Self::Consumer(group, _) => group,
+            Self::Offset(group, ..) | Self::Classic(group, _) | Self::Consumer(group, _) | Self::Share(group, _) => group,
         }
     }
 
@@ -46,6 +49,9 @@ impl GroupRecord {
         match self {
             Self::Offset(group, partition, _) => GroupKey::Offset(group.clone(), partition.clone()),
             Self::Classic(group, _) => GroupKey::Classic(group.clone()),
+            Self::Share(group, ShareGroupRecord::Group(_)) => GroupKey::ShareGroup(group.clone()),
+            Self::Share(group, ShareGroupRecord::Member(member, _)) => GroupKey::ShareMember(group.clone(), member.clone()),
+            Self::Share(group, ShareGroupRecord::Partitions(_)) => GroupKey::SharePartitions(group.clone()),
             Self::Consumer(group, record) => {
                 let group = group.clone();
                 match record {
@@ -70,6 +76,9 @@ impl GroupRecord {
             Self::Consumer(_, ConsumerRecord::Member(_, value)) => encode_value(value.as_ref()),
             Self::Consumer(_, ConsumerRecord::Target(_, value)) => encode_value(value.as_ref()),
             Self::Consumer(_, ConsumerRecord::Current(_, value)) => encode_value(value.as_ref()),
+            Self::Share(_, ShareGroupRecord::Group(value)) => encode_value(value.as_ref()),
+            Self::Share(_, ShareGroupRecord::Member(_, value)) => encode_value(value.as_ref()),
+            Self::Share(_, ShareGroupRecord::Partitions(value)) => encode_value(value.as_ref()),
         };
         (self.key().encode(), value)
     }
@@ -85,6 +94,9 @@ impl GroupRecord {
             GroupKey::TargetEpoch(group) => Self::Consumer(group, ConsumerRecord::TargetEpoch(decode_value(value)?)),
             GroupKey::Target(group, member) => Self::Consumer(group, ConsumerRecord::Target(member, decode_value(value)?)),
             GroupKey::Current(group, member) => Self::Consumer(group, ConsumerRecord::Current(member, decode_value(value)?)),
+            GroupKey::ShareGroup(group) => Self::Share(group, ShareGroupRecord::Group(decode_value(value)?)),
+            GroupKey::ShareMember(group, member) => Self::Share(group, ShareGroupRecord::Member(member, decode_value(value)?)),
+            GroupKey::SharePartitions(group) => Self::Share(group, ShareGroupRecord::Partitions(decode_value(value)?)),
         })
     }
 
@@ -99,11 +111,14 @@ impl GroupRecord {
             Self::Consumer(_, ConsumerRecord::Member(_, value)) => value.as_ref().map(|value| format!("{value:?}")),
             Self::Consumer(_, ConsumerRecord::Target(_, value)) => value.as_ref().map(|value| format!("{value:?}")),
             Self::Consumer(_, ConsumerRecord::Current(_, value)) => value.as_ref().map(|value| format!("{value:?}")),
+            Self::Share(_, ShareGroupRecord::Group(value)) => value.as_ref().map(|value| format!("{value:?}")),
+            Self::Share(_, ShareGroupRecord::Member(_, value)) => value.as_ref().map(|value| format!("{value:?}")),
+            Self::Share(_, ShareGroupRecord::Partitions(value)) => value.as_ref().map(|value| format!("{value:?}")),
         }
     }
 }
 
-fn encode_value<T: Field>(value: Option<&T>) -> Option<Vec<u8>> {
+pub(super) fn encode_value<T: Field>(value: Option<&T>) -> Option<Vec<u8>> {
     value.map(|value| {
         let mut out = Vec::new();
         value.put(&mut out);
@@ -111,7 +126,7 @@ fn encode_value<T: Field>(value: Option<&T>) -> Option<Vec<u8>> {
     })
 }
 
-fn decode_value<T: Field>(value: Option<&Bytes>) -> Result<Option<T>, StorageError> {
+pub(super) fn decode_value<T: Field>(value: Option<&Bytes>) -> Result<Option<T>, StorageError> {
     let Some(mut bytes) = value.map(|value| &**value) else { return Ok(None) };
     let decode_value = T::take(&mut bytes)?;
     if bytes.is_empty() {

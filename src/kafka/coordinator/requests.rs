@@ -85,7 +85,7 @@ impl GroupCoordinator {
                 // If the records cannot be appended, the member stays in the group until it rejoins or its session expires.
                 let _ = self.apply_decision(shard_id, id, decision, ctx);
             }
-            Some(Group::Consumer(_)) | None => {}
+            Some(Group::Consumer(_) | Group::Share(_)) | None => {}
         }
     }
 }
@@ -194,6 +194,7 @@ impl GroupCoordinator {
                 self.apply_classic_outcome(shard_id, &id, out, ctx);
                 joined
             }
+            Group::Share(_) => Err(ErrorCode::InconsistentGroupProtocol),
             Group::Consumer(group) => {
                 let (decision, response) = group.join(&request, &new_member_id, ctx.environment(&id))?.split();
                 let reply = PendingReply { reply_to, response, request: request.into() };
@@ -241,6 +242,7 @@ impl GroupCoordinator {
                 }
                 Ok(())
             }
+            Group::Share(_) => Err(ErrorCode::UnknownMemberId),
             Group::Consumer(group) => {
                 let environment = ctx.environment(id);
                 let (decision, response) = match request {
@@ -275,7 +277,7 @@ impl GroupCoordinator {
             Some(Group::Classic(group)) if is_joining => {
                 ConsumerGroup::upgrade(id, &handover_of(group, ctx), request, environment)?
             }
-            None | Some(Group::Classic(_)) => return Err(ErrorCode::GroupIdNotFound),
+            None | Some(Group::Classic(_) | Group::Share(_)) => return Err(ErrorCode::GroupIdNotFound),
         };
         let (decision, response) = decision.split();
         let reply = PendingReply { reply_to, response, request: request.clone().into() };

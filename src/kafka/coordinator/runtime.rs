@@ -1,5 +1,4 @@
-//! The shared runtime of the group coordinator and the transaction coordinator, which manages the partitions of their internal
-//! topics.
+//! The shared runtime of the group, transaction and share coordinators, which manages the partitions of their internal topics.
 //!
 //! When a broker becomes the leader of a coordinator partition, the runtime replays the log in chunks to rebuild the partition's
 //! state. While serving requests, the coordinator appends records and defers the follow-up work until the high watermark passes
@@ -12,8 +11,7 @@
 //! ```
 //!
 //! Each coordinator implements [`ShardState`] to define its per-partition state, how that state is replayed from the log, and the
-//! work that follows a committed write. The two coordinators are [`super::GroupCoordinator`] and
-//! [`super::transaction::TransactionCoordinator`].
+//! work that follows a committed write.
 //!
 //! Invariant: a partition is served only by its leader in the current leader epoch, and only after the whole log has been replayed
 //! and committed.
@@ -52,7 +50,7 @@ pub(super) trait ShardState: Clone + Debug {
     fn replay(&mut self, batch: &RecordBatch) -> Result<(), StorageError>;
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum RuntimeTimer {
     /// Fires when the next chunk of this partition's log should be loaded.
     Load(PartitionIndex),

@@ -9,6 +9,7 @@ use tribunal_model::sorted::SortedMap;
 
 use super::group::classic::ClassicGroup;
 use super::group::consumer::{ConsumerGroup, ConsumerRecord, CurrentAssignment};
+use super::group::share::{ShareGroup, ShareGroupRecord};
 use super::offsets::{ExpirationBase, GroupOffsets};
 use super::records::GroupRecord;
 use super::runtime::ShardState;
@@ -32,13 +33,15 @@ pub(super) struct CoordinatorShard {
     pub pending_offsets: PendingOffsets,
 }
 
-/// A group that uses either the classic protocol or the consumer protocol.
+/// A group of any type. All types share one namespace of group IDs.
 #[derive(Clone, Debug)]
 pub(super) enum Group {
     /// A group whose members use JoinGroup and SyncGroup.
     Classic(Box<ClassicGroup>),
     /// A group whose members use ConsumerGroupHeartbeat (KIP-848).
     Consumer(Box<ConsumerGroup>),
+    /// A group whose members use ShareGroupHeartbeat (KIP-932).
+    Share(Box<ShareGroup>),
 }
 
 impl Group {
@@ -47,6 +50,7 @@ impl Group {
         match self {
             Self::Classic(group) => (GroupKind::Classic, group.state(), group.generation()),
             Self::Consumer(group) => (GroupKind::Consumer, group.state(), group.epoch()),
+            Self::Share(group) => (GroupKind::Share, group.state(), group.metadata.epoch),
         }
     }
 
@@ -55,6 +59,7 @@ impl Group {
     pub(super) fn assignment(&self, topics: &TopicsView) -> AssignmentFacts {
         match self {
             Self::Classic(group) => classic_assignment(group, topics),
+            Self::Share(group) => group.target_assignment(),
             Self::Consumer(group) => {
                 let held = |current: &CurrentAssignment| {
                     let mut held: Vec<_> = current.held().collect();
@@ -76,6 +81,8 @@ impl Group {
         match self {
             Self::Classic(group) => self.is_empty() && group.pending_members().is_empty(),
             Self::Consumer(_) => self.is_empty(),
+            // A share group never expires, because it has no committed offsets that would show whether it is still in use.
+            Self::Share(_) => false,
         }
     }
 
@@ -86,6 +93,9 @@ impl Group {
             Some(Self::Consumer(group)) => {
                 group.tombstones().into_iter().map(|record| GroupRecord::Consumer(id.clone(), record)).collect()
             }
+            Some(Self::Share(_)) => [ShareGroupRecord::Partitions(None), ShareGroupRecord::Group(None)]
+                .map(|record| GroupRecord::Share(id.clone(), record))
+                .into(),
             Some(Self::Classic(_)) | None => vec![GroupRecord::Classic(id.clone(), None)],
         }
     }
@@ -94,6 +104,7 @@ impl Group {
         match self {
             Self::Classic(group) => group.is_subscribed_to(topic),
             Self::Consumer(group) => group.is_subscribed_to(topic),
+            Self::Share(group) => group.members.values().any(|member| member.topics.iter().any(|name| name == topic)),
         }
     }
 
@@ -101,7 +112,7 @@ impl Group {
     pub(super) fn expiration_base(&self) -> ExpirationBase {
         match self {
             Self::Classic(group) => group.expiration_base(),
-            Self::Consumer(_) => ExpirationBase::SinceCommit,
+            Self::Consumer(_) | Self::Share(_) => ExpirationBase::SinceCommit,
         }
     }
 }
@@ -150,6 +161,21 @@ impl CoordinatorShard {
                 self.remove_if_without_offsets(record);
             }
             GroupRecord::Consumer(..) => self.apply_consumer(record),
+            GroupRecord::Share(id, record) => self.apply_share(id, record),
+        }
+    }
+
+    fn apply_share(&mut self, id: &GroupId, record: &ShareGroupRecord) {
+        match (self.groups.get_mut(id), record) {
+            (Some(Group::Share(_)), ShareGroupRecord::Group(None)) => drop(self.groups.remove(id)),
+            (Some(Group::Share(group)), record) => group.apply(record),
+            // Compaction may have removed the records that a tombstone deletes.
+            (_, ShareGroupRecord::Group(None) | ShareGroupRecord::Member(_, None) | ShareGroupRecord::Partitions(None)) => {}
+            (_, record) => {
+                let mut group = ShareGroup::default();
+                group.apply(record);
+                self.groups.insert(id.clone(), Group::Share(Box::new(group)));
+            }
         }
     }
 

@@ -35,6 +35,7 @@ impl GroupCoordinator {
                 | CoordinatorTimer::Rebalance(..)
                 | CoordinatorTimer::Join(..)
                 | CoordinatorTimer::Sync(..) => self.handle_consumer_timer(&timer, ctx),
+                CoordinatorTimer::ShareSession(group, member) => self.expire_share_session(&group, &member, ctx),
                 CoordinatorTimer::OffsetExpiry => self.expire_offsets(ctx),
                 CoordinatorTimer::Commit(number) => {
                     if let Some(write) = self.runtime.writes.remove(&number) {
@@ -76,6 +77,7 @@ impl GroupCoordinator {
             CoordinatorTimer::Join(..) | CoordinatorTimer::Sync(..) => group.on_classic_timeout(member, environment),
             CoordinatorTimer::Load(_)
             | CoordinatorTimer::Classic(..)
+            | CoordinatorTimer::ShareSession(..)
             | CoordinatorTimer::OffsetExpiry
             | CoordinatorTimer::Commit(_) => None,
         };
@@ -148,6 +150,11 @@ impl GroupCoordinator {
     pub(super) fn cancel_timers(&mut self, id: &GroupId, group: &Group) {
         match group {
             Group::Consumer(group) => group.members().keys().for_each(|member| self.cancel_member_timers(id, member)),
+            Group::Share(group) => {
+                for member in group.members.keys() {
+                    self.runtime.timers.cancel(CoordinatorTimer::ShareSession(id.clone(), member.clone()));
+                }
+            }
             Group::Classic(group) => {
                 for member in group.members().keys() {
                     self.runtime.timers.cancel(CoordinatorTimer::Classic(id.clone(), ClassicTimer::Session(member.clone())));
@@ -165,12 +172,16 @@ impl GroupCoordinator {
     /// Starts the timers of a partition's groups after loading. Each timer restarts with its full duration, because the log does
     /// not record the time that elapsed on the previous coordinator.
     pub(super) fn start_timers(&mut self, shard_id: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
-        let (mut classic, mut consumer) = (Vec::new(), Vec::new());
+        let (mut classic, mut consumer, mut share) = (Vec::new(), Vec::new(), Vec::new());
         for (id, group) in &self.shard_mut(shard_id).groups {
             match group {
                 Group::Classic(group) => classic.push((id.clone(), group.timers_after_load())),
                 Group::Consumer(group) => consumer.push((id.clone(), group.timers_after_load(ctx.environment(id)))),
+                Group::Share(group) => share.extend(group.members.keys().map(|member| (id.clone(), member.clone()))),
             }
+        }
+        for (id, member) in share {
+            self.restart_share_session(&id, &member, ctx);
         }
         for (id, updates) in classic {
             self.update_classic_timers(&id, updates, ctx);

@@ -13,7 +13,8 @@ use super::group::classic::ClassicTimer;
 use super::records::GroupRecord;
 use super::requests::reject_waiting_members;
 use super::runtime::{self, Loaded, PendingReply, RuntimeTimer};
-use super::shard::CoordinatorShard;
+use super::shard::{CoordinatorShard, Group};
+use super::share_tasks::ShareTask;
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupId, MemberId};
@@ -34,6 +35,8 @@ pub(super) enum OnCommit {
     Offsets { records: Vec<GroupRecord>, facts: Vec<GroupFact>, reply: Option<PendingReply> },
     /// Applies or discards a transaction's pending offsets.
     Transaction { producer: ProducerId, is_commit: bool },
+    /// Passes a task to the broker.
+    ShareTask(Box<ShareTask>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,6 +53,8 @@ pub(super) enum CoordinatorTimer {
     Join(GroupId, MemberId),
     /// The deadline for a classic member of a consumer-protocol group to send SyncGroup.
     Sync(GroupId, MemberId),
+    /// The session timeout of a member in a share group.
+    ShareSession(GroupId, MemberId),
     /// Fires when the coordinator should check for expired offsets.
     OffsetExpiry,
     /// Fires when the write with this ID has not been committed in time.
@@ -262,6 +267,7 @@ impl GroupCoordinator {
                 }
             }
             OnCommit::Transaction { producer, is_commit } => self.settle_offsets(write.partition, producer, is_commit, ctx),
+            OnCommit::ShareTask(task) => self.share_tasks.push(*task),
         }
     }
 
@@ -283,6 +289,12 @@ impl GroupCoordinator {
             }
             // The next coordinator replays the marker if it is still in the log.
             OnCommit::Transaction { .. } => {}
+            // A later heartbeat repeats an initialization after `group.share.initialize.retry.interval.ms`.
+            OnCommit::ShareTask(task) => {
+                if let Some(reply) = task.reply {
+                    ctx.reply(reply.reply_to, reply.request.refused(code));
+                }
+            }
         }
     }
 
@@ -305,7 +317,8 @@ impl GroupCoordinator {
 
     fn emit_loaded_groups(&self, shard_id: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some(shard) = self.runtime.shards.get(&shard_id.partition) else { return };
-        for (id, group) in &shard.groups {
+        // The event describes exclusive ownership of partitions, which share groups do not have.
+        for (id, group) in shard.groups.iter().filter(|(_, group)| !matches!(group, Group::Share(_))) {
             let (kind, state, _) = group.status();
             let members = std::sync::Arc::new(group.assignment(ctx.topics));
             ctx.emit(GroupFact::GroupLoaded { group: id.clone(), kind, state, members });

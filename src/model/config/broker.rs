@@ -123,6 +123,58 @@ config! {
         "group.consumer.assignors" group_consumer_assignors: Names = "uniform,range" | "uniform,range",
         /// Whether a running group can migrate between the classic and consumer protocols.
         "group.consumer.migration.policy" group_consumer_migration: MigrationPolicy = "bidirectional" | "bidirectional",
+        /// The session timeout for the members of a share group (KIP-932).
+        "group.share.session.timeout.ms" share_session_timeout: Duration = "45000" | "4500" in 1..=INT,
+        /// The lowest `share.session.timeout.ms` that a group may set.
+        "group.share.min.session.timeout.ms" share_session_timeout_min: Duration = "45000" | "4500" in 1..=INT,
+        /// The highest `share.session.timeout.ms` that a group may set.
+        "group.share.max.session.timeout.ms" share_session_timeout_max: Duration = "60000" | "6000" in 1..=INT,
+        /// The heartbeat interval for the members of a share group.
+        "group.share.heartbeat.interval.ms" share_heartbeat_interval: Duration = "5000" | "500" in 1..=INT,
+        /// The lowest `share.heartbeat.interval.ms` that a group may set.
+        "group.share.min.heartbeat.interval.ms" share_heartbeat_interval_min: Duration = "5000" | "500" in 1..=INT,
+        /// The highest `share.heartbeat.interval.ms` that a group may set.
+        "group.share.max.heartbeat.interval.ms" share_heartbeat_interval_max: Duration = "15000" | "1500" in 1..=INT,
+        /// The minimum interval between assignment updates for a share group.
+        "group.share.assignment.interval.ms" share_assignment_interval: Duration = "1000" | "100" in 0..=INT,
+        /// The lowest `share.assignment.interval.ms` that a group may set.
+        "group.share.min.assignment.interval.ms" share_assignment_interval_min: Duration = "0" | "0" in 0..=INT,
+        /// The highest `share.assignment.interval.ms` that a group may set.
+        "group.share.max.assignment.interval.ms" share_assignment_interval_max: Duration = "15000" | "1500" in 0..=INT,
+        /// The time for which a member of a share group holds the records that it acquires.
+        "group.share.record.lock.duration.ms" share_lock_duration: Duration = "30000" | "3000" in 1000..=3600000,
+        /// The lowest `share.record.lock.duration.ms` that a group may set.
+        "group.share.min.record.lock.duration.ms" share_lock_duration_min: Duration = "15000" | "1500" in 1000..=30000,
+        /// The highest `share.record.lock.duration.ms` that a group may set.
+        "group.share.max.record.lock.duration.ms" share_lock_duration_max: Duration = "60000" | "60000" in 30000..=3600000,
+        /// The number of deliveries after which a share group archives a record.
+        "group.share.delivery.count.limit" share_delivery_limit: u32 = "5" | "5" in 2..=10,
+        /// The lowest `share.delivery.count.limit` that a group may set.
+        "group.share.min.delivery.count.limit" share_delivery_limit_min: u32 = "2" | "2" in 2..=5,
+        /// The highest `share.delivery.count.limit` that a group may set.
+        "group.share.max.delivery.count.limit" share_delivery_limit_max: u32 = "10" | "10" in 5..=25,
+        /// The maximum number of offsets in flight in a share partition.
+        "group.share.partition.max.record.locks" share_max_locks: u32 = "2000" | "2000" in 100..=10000,
+        /// The lowest `share.partition.max.record.locks` that a group may set.
+        "group.share.min.partition.max.record.locks" share_max_locks_min: u32 = "100" | "100" in 100..=2000,
+        /// The highest `share.partition.max.record.locks` that a group may set.
+        "group.share.max.partition.max.record.locks" share_max_locks_max: u32 = "4000" | "4000" in 2000..=10000,
+        /// The maximum number of members in a share group.
+        "group.share.max.size" share_max_size: u32 = "200" | "200" in 1..=1000,
+        /// The maximum number of share sessions on a broker.
+        "group.share.max.share.sessions" share_max_sessions: u32 = "2000" | "2000" in 1..=INT,
+        /// The time after which the group coordinator repeats an unfinished initialization of a share partition.
+        "group.share.initialize.retry.interval.ms" share_initialize_retry_interval: Duration = "30000" | "3000" in 1..=INT,
+        /// The number of partitions in `__share_group_state`.
+        "share.coordinator.state.topic.num.partitions" share_topic_partitions: u32 = "50" | "4" in 1..=INT,
+        /// The replication factor of `__share_group_state`.
+        "share.coordinator.state.topic.replication.factor" share_topic_replication: u32 = "3" | "3" in 1..=SHORT,
+        /// The `min.insync.replicas` setting of `__share_group_state`.
+        "share.coordinator.state.topic.min.isr" share_topic_min_isr: u32 = "2" | "2" in 1..=SHORT,
+        /// The segment size of `__share_group_state`, in bytes.
+        "share.coordinator.state.topic.segment.bytes" share_topic_segment_bytes: u64 = "104857600" | "16384" in 1..=INT,
+        /// The maximum time that a write of the share coordinator waits for replication.
+        "share.coordinator.write.timeout.ms" share_write_timeout: Duration = "5000" | "500" in 1..=INT,
         /// The number of partitions in `__consumer_offsets`.
         "offsets.topic.num.partitions" offsets_topic_partitions: u32 = "50" | "4" in 1..=INT,
         /// The replication factor of `__consumer_offsets`.

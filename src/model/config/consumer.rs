@@ -2,6 +2,7 @@
 
 use super::declare::config;
 use super::policy::{AutoOffsetReset, GroupProtocol, IsolationLevel, Strategies};
+use super::share::{AcknowledgmentMode, AcquireMode};
 use super::value::Rack;
 use crate::time::Duration;
 
@@ -62,6 +63,11 @@ config! {
         "isolation.level" isolation_level: IsolationLevel = "read_uncommitted" | "read_uncommitted",
         /// Whether the consumer's metadata requests may trigger automatic topic creation.
         "allow.auto.create.topics" allow_auto_create_topics: bool = "true" | "true",
+        /// Whether a share consumer's next poll accepts all records of the previous poll, or the application acknowledges each
+        /// record.
+        "share.acknowledgement.mode" share_acknowledgment_mode: AcknowledgmentMode = "implicit" | "implicit",
+        /// Whether a share consumer acquires whole batches, or at most `max.poll.records` records (KIP-1206).
+        "share.acquire.mode" share_acquire_mode: AcquireMode = "batch_optimized" | "batch_optimized",
         /// The default timeout for blocking calls on the consumer.
         "default.api.timeout.ms" default_api_timeout: Duration = "60000" | "6000" in 0..=INT,
     }

@@ -47,6 +47,16 @@ pub(super) const fn bounds(given: &[(i64, i64)]) -> Option<(i64, i64)> {
     }
 }
 
+/// Expands the upper bound of a range, which is either a number or the name of a constant in this module.
+macro_rules! upper_bound {
+    ($name:ident) => {
+        $crate::config::declare::$name
+    };
+    ($number:literal) => {
+        $number
+    };
+}
+
 /// Declares a configuration struct. Each entry has a doc comment and the form
 /// `"kafka.key" field: Type = "Kafka's default" | "default in fast" in 1..=INT`. Only numeric keys have a range. An
 /// optional `simulated` block declares a field that has no key in Kafka.
@@ -54,7 +64,7 @@ macro_rules! config {
     (
         $(#[doc = $struct_doc:literal])+
         $name:ident {
-            $($(#[doc = $doc:literal])+ $key:literal $field:ident: $type:ty = $kafka:literal | $fast:literal $(in $low:literal..=$high:ident)?),* $(,)?
+            $($(#[doc = $doc:literal])+ $key:literal $field:ident: $type:ty = $kafka:literal | $fast:literal $(in $low:literal..=$high:tt)?),* $(,)?
         }
         $(simulated { $(#[doc = $own_doc:literal])+ $own:ident: $own_type:ty })?
     ) => {
@@ -69,7 +79,7 @@ macro_rules! config {
                 doc: concat!($($doc),+),
                 kafka: $kafka,
                 fast: $fast,
-                range: $crate::config::declare::bounds(&[$(($low, $crate::config::declare::$high))?]),
+                range: $crate::config::declare::bounds(&[$(($low, $crate::config::declare::upper_bound!($high)))?]),
             }),*];
 
             /// Returns the default configuration for a profile.
@@ -108,4 +118,4 @@ macro_rules! config {
     };
 }
 
-pub(super) use config;
+pub(super) use {config, upper_bound};

@@ -28,7 +28,8 @@ pub static TOPIC: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::T
 pub static PRODUCER: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Producer));
 /// The consumer configuration keys that have no effect in the simulator, sorted by name.
 pub static CONSUMER: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Consumer));
-/// The group configuration keys that have no effect in the simulator.
+/// The group configuration keys other than [`GroupTimings::KEYS`](super::GroupTimings::KEYS). Only the keys of
+/// [`ShareGroupConfig`](super::ShareGroupConfig) have an effect in the simulator.
 pub static GROUP: LazyLock<Vec<&str>> = LazyLock::new(|| rows_of("group").map(|row| row.name).collect());
 
 /// One row of the table of configuration keys.

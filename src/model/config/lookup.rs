@@ -264,6 +264,8 @@ mod tests {
             (Owner::Broker, "offsets.topic.segment.bytes", "16384"),
             (Owner::Broker, "transaction.state.log.num.partitions", "4"),
             (Owner::Broker, "transaction.state.log.segment.bytes", "16384"),
+            (Owner::Broker, "share.coordinator.state.topic.num.partitions", "4"),
+            (Owner::Broker, "share.coordinator.state.topic.segment.bytes", "16384"),
             (Owner::Topic, "segment.bytes", "4096"),
             (Owner::Topic, "retention.ms", "60000"),
             (Owner::Topic, "segment.ms", "60480000"),

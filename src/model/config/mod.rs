@@ -17,6 +17,7 @@ mod producer;
 mod profile;
 mod range;
 mod release;
+mod share;
 mod topic;
 mod value;
 mod variants;
@@ -34,6 +35,7 @@ pub use policy::{
 pub use producer::ProducerConfig;
 pub use profile::Profile;
 pub use release::Release;
+pub use share::{AcknowledgmentMode, AcquireMode, ShareGroupConfig};
 pub use topic::TopicConfig;
 pub use value::{LogDirs, Partitioner, Rack, ReplicaSelector, TimestampType, Value};
 pub use variants::{

@@ -125,6 +125,8 @@ const TABLE: &[ReleaseRow] = &[
     rule("voter-changes", release(3, 9), "on", "KIP-853, KAFKA-16535"),
     rule("reassignment-end", OLDEST, "added-in-sync", "a reassignment completes when the added replicas are in sync (KAFKA-12803)"),
     rule("reassignment-end", release(3, 8), "all-in-sync", "KAFKA-15665"),
+    rule("share-throttling", OLDEST, "off", "a share group redelivers a batch as a whole"),
+    rule("share-throttling", release(4, 2), "on", "KAFKA-17541"),
     rule("batch-split", OLDEST, "batch-size", "KIP-126 (1.0)"),
     rule("batch-split", release(4, 2), "halves", "KAFKA-8350"),
     rule("transactions", OLDEST, "kip-98", "KIP-98 (0.11)"),

@@ -279,6 +279,8 @@ variants! {
     "unclean-election" unclean_election: Switch = On,
     /// Whether a partition keeps its leader epoch when its ISR shrinks (KAFKA-15021).
     "isr-shrink-epoch" isr_shrink_epoch: IsrShrinkEpoch = Kept,
+    /// Whether a leader redelivers fewer records of a batch at a time as they approach the delivery count limit (KAFKA-17541).
+    "share-throttling" share_throttling: Switch = On,
     /// Whether the controller automatically moves leadership back to the preferred replicas (KAFKA-13682).
     "leader-balancing" leader_balancing: Switch = On,
     /// Whether voters can be added and removed while the cluster is running (KIP-853).

@@ -84,6 +84,8 @@ pub enum Command {
     Service(Box<ServiceCall>),
     /// Instructs a group's coordinator to remove a member, because a response fault has reported that member as unknown.
     RemoveMember(GroupId, MemberId),
+    /// Notifies a server that a connection which it watches has been closed (see [`Context::watch`](super::Context::watch)).
+    ConnectionClosed(ConnectionNumber),
     /// Instructs a server to shut down gracefully (SIGTERM).
     ShutDown,
 }

@@ -233,6 +233,11 @@ impl<'a> Context<'a> {
         }
     }
 
+    /// Subscribes to the end of the connection on which a request arrived (see [`Command::ConnectionClosed`]).
+    pub fn watch(&mut self, reply_to: ReplyTo) {
+        self.out.effects.push(Effect::Watch(reply_to));
+    }
+
     /// Closes the connection on which a request arrived. A server closes the connection when it has no other way to report an
     /// error.
     pub fn disconnect(&mut self, reply_to: ReplyTo) {

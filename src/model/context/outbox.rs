@@ -47,6 +47,8 @@ pub enum Effect {
         /// Whether a response follows, which reports the throttle time to the client.
         has_response: bool,
     },
+    /// A server asks to receive [`Command::ConnectionClosed`](super::Command::ConnectionClosed) when a client's connection ends.
+    Watch(ReplyTo),
     /// A Kafka client returns a reply to the service that owns it.
     HandOver(Box<ServiceReply>),
     /// The process has shut down cleanly, as requested.

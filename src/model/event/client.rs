@@ -93,6 +93,9 @@ facts! {
         /// An application finished processing a record, and the side effects are externally visible.
         [520] RecordProcessed { partition: TopicPartition, offset: Offset, digest: Digest }
             Change "finishes processing offset {offset} of {partition}"
+        /// An application could not process a record. It retries the record without polling, so the later records wait.
+        [546] RecordFailed { partition: TopicPartition, offset: Offset }
+            Refused "fails to process offset {offset} of {partition} and will retry it"
         /// A consumer sent an offset commit request. Each offset in the request identifies the next record to read from a
         /// partition.
         [521] CommitInvoked { commit: Arc<CommitFacts> }

@@ -83,7 +83,7 @@ facts! {
     }
 }
 
-fn shares_text(assignment: &AssignmentFacts, ctx: TextContext<'_>) -> String {
+pub(super) fn shares_text(assignment: &AssignmentFacts, ctx: TextContext<'_>) -> String {
     let shares = assignment.members.iter().map(|(member, owned)| format!("{member} gets {}", ctx.named(owned)));
     let shares = shares.collect::<Vec<_>>().join("; ");
     if shares.is_empty() { "no members".to_owned() } else { shares }
@@ -136,9 +136,11 @@ pub enum GroupKind {
     /// The consumer protocol (KIP-848), in which members send ConsumerGroupHeartbeat requests and the coordinator computes the
     /// assignment.
     Consumer,
+    /// The share group protocol (KIP-932), in which several members can consume the same partition.
+    Share,
 }
 
-tagged_enum!(GroupKind { 0 Classic "classic", 1 Consumer "consumer" });
+tagged_enum!(GroupKind { 0 Classic "classic", 1 Consumer "consumer", 2 Share "share" });
 
 /// The state of a consumer group, named as in Kafka.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -19,7 +19,7 @@ pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// not match internal topics. Source: Kafka's `Topic.isInternal`.
 #[must_use]
 pub fn is_internal(topic: &str) -> bool {
-    topic == OFFSETS_TOPIC || topic == super::TRANSACTIONS_TOPIC || topic == "__share_group_state"
+    topic == OFFSETS_TOPIC || topic == super::TRANSACTIONS_TOPIC || topic == super::SHARE_STATE_TOPIC
 }
 
 /// The key of a record that a group coordinator writes to `__consumer_offsets`.
@@ -39,6 +39,12 @@ pub enum GroupKey {
     Target(GroupId, MemberId),
     /// A member's current assignment (`ConsumerGroupCurrentMemberAssignment`).
     Current(GroupId, MemberId),
+    /// A member of a share group and its assignment (`ShareGroupMemberMetadata`).
+    ShareMember(GroupId, MemberId),
+    /// A share group (`ShareGroupMetadata`).
+    ShareGroup(GroupId),
+    /// The partitions for which a share group has state (`ShareGroupStatePartitionMetadata`).
+    SharePartitions(GroupId),
 }
 
 impl GroupKey {
@@ -47,12 +53,19 @@ impl GroupKey {
         let mut key = Vec::new();
         self.kind().put(&mut key);
         match self {
-            Self::Classic(group) | Self::Group(group) | Self::TargetEpoch(group) => group.put(&mut key),
+            Self::Classic(group)
+            | Self::Group(group)
+            | Self::TargetEpoch(group)
+            | Self::ShareGroup(group)
+            | Self::SharePartitions(group) => group.put(&mut key),
             Self::Offset(group, partition) => {
                 group.put(&mut key);
                 partition.put(&mut key);
             }
-            Self::Member(group, member) | Self::Target(group, member) | Self::Current(group, member) => {
+            Self::Member(group, member)
+            | Self::Target(group, member)
+            | Self::Current(group, member)
+            | Self::ShareMember(group, member) => {
                 group.put(&mut key);
                 member.put(&mut key);
             }
@@ -72,6 +85,9 @@ impl GroupKey {
             6 => Self::TargetEpoch(group),
             7 => Self::Target(group, Field::take(&mut key)?),
             8 => Self::Current(group, Field::take(&mut key)?),
+            10 => Self::ShareMember(group, Field::take(&mut key)?),
+            11 => Self::ShareGroup(group),
+            15 => Self::SharePartitions(group),
             kind => return Err(unknown("group record", kind)),
         };
         if key.is_empty() {
@@ -91,6 +107,9 @@ impl GroupKey {
             Self::TargetEpoch(_) => 6,
             Self::Target(..) => 7,
             Self::Current(..) => 8,
+            Self::ShareMember(..) => 10,
+            Self::ShareGroup(_) => 11,
+            Self::SharePartitions(_) => 15,
         }
     }
 
@@ -103,7 +122,10 @@ impl GroupKey {
             | Self::Member(group, _)
             | Self::TargetEpoch(group)
             | Self::Target(group, _)
-            | Self::Current(group, _) => group,
+            | Self::Current(group, _)
+            | Self::ShareMember(group, _)
+            | Self::ShareGroup(group)
+            | Self::SharePartitions(group) => group,
         }
     }
 }

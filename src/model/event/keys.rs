@@ -78,9 +78,10 @@ impl Keys {
         let group = read.group();
         let (words, more) = match &read {
             GroupKey::Offset(_, at) => (format!("{group} {at}"), ""),
-            GroupKey::Classic(_) | GroupKey::Group(_) => (group.to_string(), ""),
+            GroupKey::Classic(_) | GroupKey::Group(_) | GroupKey::ShareGroup(_) => (group.to_string(), ""),
             GroupKey::TargetEpoch(_) => (format!("{group} target"), ""),
-            GroupKey::Member(_, member) => (format!("{group} {member}"), ""),
+            GroupKey::SharePartitions(_) => (group.to_string(), " partitions"),
+            GroupKey::Member(_, member) | GroupKey::ShareMember(_, member) => (format!("{group} {member}"), ""),
             GroupKey::Target(_, member) => (format!("{group} {member}"), " target"),
             GroupKey::Current(_, member) => (format!("{group} {member}"), " current"),
         };

@@ -19,6 +19,7 @@ mod network;
 mod raft;
 mod replica;
 mod security;
+mod share;
 pub(crate) mod text;
 mod transaction;
 mod world;
@@ -49,6 +50,7 @@ pub use network::{CloseReason, ConnectionNumber, DropReason, MessageFacts, Netwo
 pub use raft::{QuorumRole, RaftFact, ResignReason, VoterSetFacts};
 pub use replica::ReplicaFact;
 pub use security::DenialFacts;
+pub use share::{FailureAction, SHARE_STATE_TOPIC, SettleReason, ShareFact};
 pub use text::{EventText, Mark, counted, plural};
 pub use transaction::{TRANSACTIONS_TOPIC, TransactionFact, TransactionFacts, TransactionState, TransactionalId};
 pub use world::{CrashKind, DiskFault, RunFacts, WorldFact};
@@ -220,6 +222,8 @@ subjects! {
     Group(GroupFact),
     /// The transaction coordinator's decisions about transactions.
     Transaction(TransactionFact),
+    /// Share groups, the delivery state of their records, and the share coordinator.
+    Share(ShareFact),
     /// Faults that are deliberately injected into the simulation.
     Fault(FaultFact),
     /// Processes, clocks, disks and the run itself.

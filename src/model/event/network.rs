@@ -199,6 +199,8 @@ pub enum Purpose {
     Service(u8),
     /// Requests from a Kafka client within a service to the client's group coordinator.
     ServiceCoordinator(u8),
+    /// A broker's requests to share coordinators.
+    ShareState,
 }
 
 impl Purpose {
@@ -217,6 +219,7 @@ impl Purpose {
             Self::Markers => 9,
             Self::Service(_) => 10,
             Self::ServiceCoordinator(_) => 11,
+            Self::ShareState => 12,
         }
     }
 
@@ -241,6 +244,7 @@ impl Purpose {
             Self::Producer => "as a producer",
             Self::Transactions => "for transactions",
             Self::Markers => "for transaction markers",
+            Self::ShareState => "for share group state",
         }
     }
 
@@ -280,6 +284,7 @@ impl Field for Purpose {
             9 => Self::Markers,
             10 => Self::Service(u8::take(input)?),
             11 => Self::ServiceCoordinator(u8::take(input)?),
+            12 => Self::ShareState,
             tag => return Err(unknown("Purpose", tag)),
         })
     }

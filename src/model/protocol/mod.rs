@@ -21,6 +21,9 @@ mod quorum;
 mod quota;
 mod refusal;
 mod security;
+mod share;
+mod share_admin;
+mod share_state;
 mod transaction;
 
 use crate::error::{ErrorCode, StorageError};
@@ -70,6 +73,22 @@ pub use refusal::Refusable;
 pub use security::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, CreateAclsRequest, CreateAclsResponse, CredentialChange,
     DeleteAclsRequest, DeleteAclsResponse, DescribeAclsRequest, DescribeAclsResponse, EnvelopeRequest, EnvelopeResponse,
+};
+pub use share::{
+    AcknowledgeType, AcknowledgmentBatch, AcquiredRecords, PartitionAcknowledgments, SHARE_FINAL_EPOCH, SHARE_INITIAL_EPOCH,
+    ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse, ShareGroupHeartbeatRequest,
+    ShareGroupHeartbeatResponse, SharePartitionResult,
+};
+pub use share_admin::{
+    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse,
+    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse, ShareGroupDescribeRequest, ShareGroupDescribeResponse,
+    ShareOffset,
+};
+pub use share_state::{
+    DeleteShareGroupStateRequest, DeleteShareGroupStateResponse, InitializeShareGroupStateRequest,
+    InitializeShareGroupStateResponse, ReadShareGroupStateRequest, ReadShareGroupStateResponse, ReadShareGroupStateSummaryRequest,
+    ReadShareGroupStateSummaryResponse, RecordState, SharePartitionKey, ShareState, StateBatch, WriteShareGroupStateRequest,
+    WriteShareGroupStateResponse,
 };
 pub use transaction::{
     AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
@@ -223,6 +242,8 @@ pub enum Responder {
     GroupCoordinator,
     /// The leader of the `__transaction_state` partition that the transactional id maps to.
     TransactionCoordinator,
+    /// The leader of the `__share_group_state` partition that the share partition maps to.
+    ShareCoordinator,
 }
 
 apis! { $
@@ -245,6 +266,9 @@ apis! { $
         /// Returns the producers of a partition and their open transactions (KIP-664).
         61 DescribeProducers "describe-producers" "describe producers": DescribeProducersRequest => DescribeProducersResponse,
         29 DescribeAcls "describe-acls" "describe ACLs": DescribeAclsRequest => DescribeAclsResponse,
+        /// Acquires records for a member of a share group (KIP-932).
+        78 ShareFetch "share-fetch" "share fetch": Box<ShareFetchRequest> => ShareFetchResponse,
+        79 ShareAcknowledge "share-acknowledge" "share acknowledge": ShareAcknowledgeRequest => ShareAcknowledgeResponse,
     }
     Controller {
         19 CreateTopics "create-topics" "create topics": CreateTopicsRequest => CreateTopicsResponse,
@@ -293,6 +317,18 @@ apis! { $
         69 ConsumerGroupDescribe "consumer-group-describe" "describe consumer groups": ConsumerGroupDescribeRequest => ConsumerGroupDescribeResponse,
         16 ListGroups "list-groups" "list groups": ListGroupsRequest => ListGroupsResponse,
         42 DeleteGroups "delete-groups" "delete groups": DeleteGroupsRequest => DeleteGroupsResponse,
+        76 ShareGroupHeartbeat "share-group-heartbeat" "share group heartbeat": ShareGroupHeartbeatRequest => ShareGroupHeartbeatResponse,
+        77 ShareGroupDescribe "share-group-describe" "describe share groups": ShareGroupDescribeRequest => ShareGroupDescribeResponse,
+        90 DescribeShareGroupOffsets "describe-share-group-offsets" "describe share offsets": DescribeShareGroupOffsetsRequest => DescribeShareGroupOffsetsResponse,
+        91 AlterShareGroupOffsets "alter-share-group-offsets" "alter share offsets": AlterShareGroupOffsetsRequest => AlterShareGroupOffsetsResponse,
+        92 DeleteShareGroupOffsets "delete-share-group-offsets" "delete share offsets": DeleteShareGroupOffsetsRequest => DeleteShareGroupOffsetsResponse,
+    }
+    ShareCoordinator {
+        83 InitializeShareGroupState "initialize-share-group-state" "initialize share state": InitializeShareGroupStateRequest => InitializeShareGroupStateResponse,
+        84 ReadShareGroupState "read-share-group-state" "read share state": ReadShareGroupStateRequest => ReadShareGroupStateResponse,
+        85 WriteShareGroupState "write-share-group-state" "write share state": WriteShareGroupStateRequest => WriteShareGroupStateResponse,
+        86 DeleteShareGroupState "delete-share-group-state" "delete share state": DeleteShareGroupStateRequest => DeleteShareGroupStateResponse,
+        87 ReadShareGroupStateSummary "read-share-group-state-summary" "read share state summary": ReadShareGroupStateSummaryRequest => ReadShareGroupStateSummaryResponse,
     }
     TransactionCoordinator {
         /// Returns a producer id and epoch (KIP-98).
@@ -313,6 +349,12 @@ apis! { $
 impl From<ConsumerGroupHeartbeatRequest> for Request {
     fn from(request: ConsumerGroupHeartbeatRequest) -> Self {
         Self::ConsumerGroupHeartbeat(Box::new(request))
+    }
+}
+
+impl From<ShareFetchRequest> for Request {
+    fn from(request: ShareFetchRequest) -> Self {
+        Self::ShareFetch(Box::new(request))
     }
 }
 

@@ -20,12 +20,14 @@ impl Request {
             Self::AddPartitionsToTxn(request) => request.partitions.iter().any(|partition| by_id(*partition)),
             Self::OffsetCommit(request) => request.partitions.iter().any(|item| by_name(&item.partition)),
             Self::TxnOffsetCommit(request) => request.partitions.iter().any(|item| by_name(&item.partition)),
+            Self::ShareFetch(request) => request.partitions.iter().any(|item| by_id(item.partition)),
+            Self::ShareAcknowledge(request) => request.partitions.iter().any(|item| by_id(item.partition)),
             Self::OffsetFetch(request) => request.partitions.iter().flatten().any(by_name),
             _ => false,
         }
     }
 
-    /// Returns the consumer group that the request belongs to, if any.
+    /// Returns the consumer group or share group that the request belongs to, if any.
     #[must_use]
     pub fn group(&self) -> Option<&str> {
         let group = match self {
@@ -38,6 +40,9 @@ impl Request {
             Self::OffsetFetch(request) => &request.group,
             Self::AddOffsetsToTxn(request) => &request.group,
             Self::TxnOffsetCommit(request) => &request.group,
+            Self::ShareGroupHeartbeat(request) => &request.group,
+            Self::ShareFetch(request) => &request.group,
+            Self::ShareAcknowledge(request) => &request.group,
             _ => return None,
         };
         Some(group)

@@ -7,6 +7,7 @@ use crate::scenario::format::tables::{NAME, PARTITIONS_MAX};
 use crate::scenario::reader::applications::{COMMITS, PROMISES};
 use crate::scenario::reader::client_names::COUNT_MAX;
 use crate::scenario::reader::clients::CALL_WORDS;
+use crate::scenario::reader::share_consumers::FAILURE_ACTIONS;
 
 const KEYS_MAX: i64 = 1_000_000;
 
@@ -162,12 +163,14 @@ pub(in crate::scenario) const CONSUMER: TableSpec = TableSpec {
         may("number", NUMBER, NUMBER_DOC),
         CLIENT_USER,
         may("group", Shape::Text, "The consumer group (`group.id`)."),
+        may("share-group", Shape::Text, "The share group, which makes this consumer a share consumer. Requires `topics`."),
+        may("group-config", Shape::Table(&SHARE_GROUP_CONFIG), "The configuration of the share group."),
         may(
             "instance",
             Shape::Text,
             "The static member ID (`group.instance.id`). With `count`, each consumer appends its index to the ID.",
         ),
-        may("topics", Shape::List(&Shape::Text), "The topics to subscribe to as a member of the consumer group."),
+        may("topics", Shape::List(&Shape::Text), "The topics to subscribe to as a member of the consumer group or share group."),
         may("pattern", Shape::Text, "A regular expression for the topics to subscribe to, such as \"orders.*\"."),
         may(
             "assign",
@@ -231,6 +234,52 @@ pub(in crate::scenario) const PROCESSING: TableSpec = TableSpec {
             Shape::Words(PROMISES),
             "The processing guarantee that the application is expected to provide. Default: derived from `commit`.",
         ),
+        may(
+            "fails-on",
+            Shape::Text,
+            "The application cannot process a record that has this key or value. A member of a consumer group retries the record \
+             every second without polling. Default: none.",
+        ),
+        may(
+            "on-failure",
+            Shape::Words(FAILURE_ACTIONS),
+            "What a share consumer does with a record that it cannot process. `restart` discards the poll and closes the \
+             connections, as a crash does. `release` and `reject` require share.acknowledgement.mode=explicit. Default: `release` \
+             in that mode, and otherwise `restart`.",
+        ),
+        may(
+            "renew-every",
+            Shape::Time,
+            "The interval at which a share consumer renews the locks on the rest of its poll. Requires \
+             share.acknowledgement.mode=explicit. Default: never.",
+        ),
+    ],
+};
+
+const MILLIS: Shape = Shape::Whole(0, i32::MAX as i64);
+
+pub(in crate::scenario) const SHARE_GROUP_CONFIG: TableSpec = TableSpec {
+    title: "`group-config`",
+    doc: "The configuration of a share group, which applies to all of its members. The broker keys that start with `group.share.` \
+     provide the defaults and the bounds of the numbers.",
+    keys: &[
+        may(
+            "share.auto.offset.reset",
+            Shape::Text,
+            "The initial start offset: earliest, latest or a duration such as by_duration:PT1H. Default: latest.",
+        ),
+        may(
+            "share.isolation.level",
+            Shape::Words(&["read_uncommitted", "read_committed"]),
+            "Whether the group receives records from open and aborted transactions. Default: read_uncommitted.",
+        ),
+        may("share.record.lock.duration.ms", MILLIS, "The time for which a member holds the records that it acquires."),
+        may("share.delivery.count.limit", Shape::Whole(0, 25), "The number of deliveries after which a record is archived."),
+        may("share.partition.max.record.locks", Shape::Whole(0, 10_000), "The maximum number of offsets in flight in a partition."),
+        may("share.renew.acknowledge.enable", Shape::Truth, "Whether members may renew their locks. Default: true."),
+        may("share.session.timeout.ms", MILLIS, "The time without a heartbeat after which a member is removed."),
+        may("share.heartbeat.interval.ms", MILLIS, "The interval between a member's heartbeats."),
+        may("share.assignment.interval.ms", MILLIS, "The minimum interval between assignment updates."),
     ],
 };
 

@@ -46,12 +46,15 @@ pub enum Layer {
     Transactions,
     /// Lag over time, throughput and response times.
     Backlog,
+    /// The records that each share group has in flight, with their holders and delivery counts.
+    Share,
 }
 
 impl Layer {
-    pub const ALL: [Self; 7] = [Self::Base, Self::Replicas, Self::Group, Self::Time, Self::Keys, Self::Transactions, Self::Backlog];
+    pub const ALL: [Self; 8] =
+        [Self::Base, Self::Replicas, Self::Group, Self::Time, Self::Keys, Self::Transactions, Self::Backlog, Self::Share];
     /// The names that a scenario file uses, in the order of [`Layer::ALL`].
-    pub const NAMES: [&str; 7] = ["base", "replicas", "group", "time", "keys", "transactions", "backlog"];
+    pub const NAMES: [&str; 8] = ["base", "replicas", "group", "time", "keys", "transactions", "backlog", "share"];
 
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {

@@ -2,6 +2,7 @@
 //! `do` list contains the application's other consumer API calls.
 
 use crate::client::application::{ApplicationSetup, CommitMode, WriteSetup};
+use crate::client::share::ShareSetup;
 use crate::config::{AutoOffsetReset, ConsumerConfig};
 use crate::context::{Command, ConsumerCommand, SeekTo};
 use crate::ids::Offset;
@@ -15,6 +16,7 @@ use crate::scenario::parts::model::Promise;
 use crate::scenario::reader::clients::timestamp;
 use crate::scenario::reader::consumers::{partitions, pattern_text, topic_names};
 use crate::scenario::reader::scope::NamesInScope;
+use crate::scenario::reader::share_consumers::share_setup;
 use crate::time::Instant;
 
 /// The values of `commit`, in the order of [`COMMIT_MODES`].
@@ -39,6 +41,14 @@ pub(in crate::scenario) const WRITING: &str = "processing.writes.";
 const ACTIONS: [&str; 9] =
     ["pause", "resume", "seek", "subscribe", "subscribe-pattern", "assign", "unsubscribe", "commit", "close"];
 
+/// The contents of a consumer's `processing` table, and its share group if it has one.
+pub(in crate::scenario) struct Processing {
+    pub application: ApplicationSetup,
+    pub promise: Option<Promise>,
+    pub fails_on: Option<bytes::Bytes>,
+    pub share: Option<ShareSetup>,
+}
+
 /// Parses `processing` and applies the settings `processing.KEY` and `processing.writes.KEY`.
 pub(in crate::scenario) fn application(
     name: &str,
@@ -47,11 +57,12 @@ pub(in crate::scenario) fn application(
     config: &mut ConsumerConfig,
     says_auto_commit: bool,
     writes: impl FnOnce(Option<&ReadTable<'_>>, Vec<Given<'_>>) -> Read<Option<WriteSetup>>,
-) -> Read<(ApplicationSetup, Option<Promise>)> {
+) -> Read<Processing> {
     let item = consumer.get("processing");
     let table = item.map(|item| item.table(&PROCESSING)).transpose()?;
     let (of_writes, own): (Vec<_>, Vec<_>) = settings.iter().cloned().partition(|given| given.key.starts_with(WRITING));
     let over = TableOverlay::new(&PROCESSING, table.as_ref(), "processing.", &own)?;
+    let share = share_setup(consumer, &over, config)?;
     let default = ApplicationSetup::default();
     let mut setup = ApplicationSetup {
         per_record: over.or("per-record", default.per_record, time)?,
@@ -60,6 +71,11 @@ pub(in crate::scenario) fn application(
         hands_over: over.or("hands-over", default.hands_over, truth)?,
         writes: None,
     };
+    let fails_on = over.get("fails-on", |item| match item.written() {
+        _ if share.is_none() && config.group_id.is_none() => Err(item.bad("`fails-on` requires `group` or `share-group`")),
+        _ if setup.hands_over => Err(item.bad("`fails-on` cannot be combined with `hands-over`")),
+        text => Ok(bytes::Bytes::from(text.to_owned())),
+    })?;
     let promise = over.get("promise", |item| Ok(word(item.written(), PROMISES, &PROMISE_VALUES)))?;
     let written = table.as_ref().and_then(|table| table.get("writes"));
     let written = written.map(|item| item.table(&WRITES)).transpose()?;
@@ -101,7 +117,7 @@ pub(in crate::scenario) fn application(
     if setup.commit != CommitMode::Auto && !says_auto_commit {
         config.enable_auto_commit = false;
     }
-    Ok((setup, promise))
+    Ok(Processing { application: setup, promise, fails_on, share })
 }
 
 /// Returns the processing guarantee of an application that does not set `promise`. An application provides no guarantee if it may

@@ -52,8 +52,9 @@ pub(in crate::scenario) struct ClientNames {
     pub services: Vec<ProcessId>,
     /// Maps the ID of each table that sets `count` to the clients that the table defines.
     pub tables: NamedList<Vec<ProcessId>>,
-    /// The consumers of each group.
+    /// The consumers of each consumer group and share group.
     pub groups: NamedList<Vec<ProcessId>>,
+    pub has_share_groups: bool,
     /// Whether some clients are placeholders for external applications (see `live::outside`). Each placeholder is a consumer that
     /// reads no records.
     has_applications: bool,
@@ -84,8 +85,10 @@ impl ClientNames {
                     let process = own.map_or_else(|| next(&table), Ok)?;
                     if list == "consumers" {
                         clients.has_applications |= !["group", "topics", "pattern", "assign"].iter().any(|key| table.has(key));
+                        let share_group = table.get("share-group").map(|item| item.text()).transpose()?;
+                        clients.has_share_groups |= share_group.is_some();
                         let group = group_of(&table, settings, &[&id, &name])?;
-                        clients.add_consumer(&name, process, Some(&id), group.as_deref());
+                        clients.add_consumer(&name, process, Some(&id), share_group.or(group.as_deref()));
                     } else {
                         clients.add_producer(&name, process, Some(&id));
                     }
@@ -125,7 +128,9 @@ impl ClientNames {
         }
         for consumer in &scenario.consumers {
             let setup = &consumer.setup;
-            let group = setup.config.group_id.as_deref().map(String::as_str);
+            let share_group = setup.share.as_ref().map(|share| &share.group);
+            clients.has_share_groups |= share_group.is_some();
+            let group = share_group.or(setup.config.group_id.as_ref()).map(|group| group.as_str());
             clients.has_applications |= group.is_none() && setup.assign.is_empty();
             clients.add_consumer(&setup.name, setup.process, consumer.crew.as_deref(), group);
         }

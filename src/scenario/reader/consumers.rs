@@ -1,7 +1,7 @@
 //! Parses `[[consumers]]`. The `applications` module parses the behavior of each consumer's application.
 
 use crate::client::consumer::{ConsumerSetup, StartFrom};
-use crate::config::{AutoOffsetReset, ConfigError, ConsumerConfig, GroupProtocol, Owner, Release, Value};
+use crate::config::{AutoOffsetReset, BrokerConfig, ConfigError, ConsumerConfig, GroupProtocol, Owner, Release, Value};
 use crate::context::{Command, ConsumerCommand};
 use crate::ids::PartitionIndex;
 use crate::pattern::Pattern;
@@ -16,6 +16,7 @@ use crate::scenario::reader::client_names::{TableMember, members_of, number_of};
 use crate::scenario::reader::clients::Clients;
 use crate::scenario::reader::releases::release;
 use crate::scenario::reader::scope::NamesInScope;
+use crate::scenario::reader::share_consumers::{SHARE_GROUPS, UNSUPPORTED_KEYS, check_group};
 use crate::time::{Duration, Instant};
 
 const SETTABLE: Settable = Settable {
@@ -30,11 +31,13 @@ const SETTABLE: Settable = Settable {
 pub(super) const CONSUMER_PROTOCOL: &str = "4.0";
 
 impl Clients<'_, '_> {
-    pub(in crate::scenario) fn consumers(&mut self, scope: &NamesInScope) -> Read<Vec<ConsumerSpec>> {
+    pub(in crate::scenario) fn consumers(&mut self, scope: &NamesInScope, broker: &BrokerConfig) -> Read<Vec<ConsumerSpec>> {
         let mut all = Vec::new();
         for table in self.root.tables("consumers", &CONSUMER)? {
             for member in members_of(&table)? {
-                all.push(self.consumer(&table, scope, &member)?);
+                let consumer = self.consumer(&table, scope, &member)?;
+                check_group(&table, &consumer, &all, broker)?;
+                all.push(consumer);
             }
             table.close();
         }
@@ -54,13 +57,14 @@ impl Clients<'_, '_> {
         let writes = |table: Option<&ReadTable<'_>>, settings: Vec<Given<'_>>| {
             self.writes(table, settings, scope, (&member.name, own_release))
         };
-        let (application, promise) = application(&member.name, table, &of_application, &mut config, says_auto_commit, writes)?;
+        let super::applications::Processing { application, promise, fails_on, share } =
+            application(&member.name, table, &of_application, &mut config, says_auto_commit, writes)?;
         // The `security` module parses the `user` key. The key is read here only so that `ReadTable::close` sees it as used.
         table.get("user");
         let reads = Reads::read(table, scope)?;
         let group = config.group_id.clone();
         // `KafkaConsumer.subscribe` throws an InvalidGroupIdException without `group.id` (KIP-289).
-        if let Some(item) = reads.needs_group.as_ref().filter(|_| group.is_none()) {
+        if let Some(item) = reads.needs_group.as_ref().filter(|_| group.is_none() && share.is_none()) {
             let wrong = item.bad(format!("`{}` requires a consumer group", item.key));
             return Err(wrong.help("set `group`, or list partitions in `assign`"));
         }
@@ -88,6 +92,8 @@ impl Clients<'_, '_> {
             subscribe: reads.topics,
             pattern: reads.pattern,
             application,
+            fails_on,
+            share,
             variants: self.variants_of(own_release),
         };
         let mut consumer = ConsumerSpec { setup, start, commands, crew: member.crew.clone(), promise };
@@ -128,6 +134,21 @@ impl Clients<'_, '_> {
             if is_old && config.group_protocol == GroupProtocol::Consumer {
                 let wrong = given.bad_value("this Kafka release does not support the consumer rebalance protocol");
                 return Err(wrong.help(format!("KIP-848 requires kafka = \"{CONSUMER_PROTOCOL}\" or later")));
+            }
+        }
+        if let Some(item) = table.get("share-group") {
+            if own_release
+                .into_iter()
+                .chain(self.release)
+                .any(|release| Release::named(SHARE_GROUPS).is_some_and(|first| release < first))
+            {
+                return Err(item.bad(format!("share groups require kafka = \"{SHARE_GROUPS}\" or later")));
+            }
+            if let Some(given) = configured.given.iter().find(|given| UNSUPPORTED_KEYS.contains(&given.key.as_str())) {
+                let wrong = given.bad_key(format!("`{}` cannot be set when using a share group", given.key));
+                return Err(
+                    wrong.help("configure the group instead, as in group-config = { \"share.auto.offset.reset\" = \"earliest\" }")
+                );
             }
         }
         refuse_as_kafka(&configured, &config, table)?;

@@ -29,6 +29,7 @@ pub(super) mod releases;
 pub(super) mod scope;
 pub(super) mod security;
 pub(super) mod services;
+pub(super) mod share_consumers;
 pub(super) mod swarm;
 pub(super) mod target;
 pub(super) mod timing;

@@ -281,7 +281,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>) -> Read<Scenario> {
     let (release, mixed) = (cluster.release, &releases);
     let mut reader = Clients { root, profile, release, mixed, edition, variants, settings, no_effect: &mut no_effect };
     let producers = reader.producers(&scope)?;
-    let mut consumers = reader.consumers(&scope)?;
+    let mut consumers = reader.consumers(&scope, &cluster.config)?;
     set_client_racks(&mut consumers, &scope.geography);
     let services = services(root, &scope, variants)?;
     let expect = expectation(root.get("expect").as_ref())?;

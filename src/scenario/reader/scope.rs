@@ -1,7 +1,7 @@
 //! The names of the processes, racks, regions, groups and topics that the parts of a scenario can refer to.
 
 use crate::config::{BrokerConfig, nearest};
-use crate::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC, is_internal};
+use crate::event::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, is_internal};
 use crate::ids::{BrokerId, PartitionIndex, ProcessId};
 use crate::scenario::error::Read;
 use crate::scenario::format::document::KeyItem;
@@ -267,8 +267,7 @@ fn auto_created_topics(scenario: &Scenario) -> Vec<(String, u32)> {
     all.map(|topic| (topic.clone(), auto_created_partitions(topic, config))).collect()
 }
 
-/// Adds the internal topics. The offsets topic is added if there are consumer groups, and the transaction state topic is added if
-/// there are transactions. External applications and services may use both topics.
+/// Adds the internal topics that the scenario's groups and transactions use. External applications and services may use all of them.
 pub(in crate::scenario) fn all_topics(
     made: NamedList<u32>,
     clients: &ClientNames,
@@ -282,6 +281,7 @@ pub(in crate::scenario) fn all_topics(
     for (topic, partitions, is_used) in [
         (OFFSETS_TOPIC, config.offsets_topic_partitions, !clients.groups.is_empty()),
         (TRANSACTIONS_TOPIC, config.transactions_topic_partitions, has_transactions),
+        (SHARE_STATE_TOPIC, config.share_topic_partitions, clients.has_share_groups),
     ] {
         if is_used || has_applications {
             all.add(topic.to_owned(), partitions);

@@ -56,6 +56,8 @@ pub(super) enum FaultTask {
     Answer(ConnectionNumber),
     /// Ends the throttle time of a connection.
     Unmute(ConnectionNumber),
+    /// Notifies a server that a connection has ended.
+    Hangup(ConnectionNumber),
     /// Marks a certificate as expired. The value is the certificate's index in the scenario.
     Expire(u32),
     /// Refreshes a token or marks it as expired. The value is the index among the users who have tokens.
@@ -78,6 +80,7 @@ impl FaultTask {
             Self::Retransmit(connection, way) => (2 << 32) + u64::from(connection.0) * 2 + way as u64,
             Self::Connect(connection) => (1 << 32) + u64::from(connection.0),
             Self::Unmute(connection) => (1 << 37) + u64::from(connection.0),
+            Self::Hangup(connection) => (1 << 38) + u64::from(connection.0),
             Self::Answer(connection) => (1 << 36) + u64::from(connection.0),
         }
     }

@@ -143,6 +143,7 @@ impl Transport {
     /// Closes the client's end of a connection.
     pub fn close(&mut self, connection: ConnectionNumber, env: &mut SimEnv) {
         let Some(&Connection { client, server, purpose, .. }) = self.network.get(connection) else { return };
+        self.schedule_hangup(connection, env);
         if self.network.close(connection) {
             let fact = NetworkFact::ConnectionClosed { server: env.id(server), purpose, connection, why: CloseReason::ByClient };
             env.emit(env.id(client), Trail::NONE, fact);
@@ -171,10 +172,14 @@ impl Transport {
             flight.report_drop(DropReason::DeadPeer, None, env);
         }
         self.discard_held_of(index, kind, env);
+        self.watched.retain(|_, (_, server)| *server != index);
         self.setup_failures.retain(|(client, ..), _| *client != index);
         // Close the process's own connections before sending resets. A server in combined mode connects to itself, and must not
         // send itself a connection reset.
         for connection in self.network.forget_client(index) {
+            if kind == CrashKind::Process {
+                self.schedule_hangup(connection, env);
+            }
             self.leave_connection(connection, DropReason::DeadPeer, env);
         }
         self.reset_connections(index, kind, env);
@@ -202,6 +207,7 @@ impl Transport {
     /// server in the meantime are dropped. `cause` is the event that explains the disconnect, if there is one.
     pub fn close_by_server(&mut self, number: ConnectionNumber, cause: Step, why: CloseReason, env: &mut SimEnv) {
         self.reset(number, cause, why, env);
+        self.schedule_hangup(number, env);
         if let Some(connection) = self.network.get_mut(number) {
             connection.is_closed_by_server = true;
             let server = connection.server;

@@ -8,7 +8,7 @@
 //! * `retransmission` and `connecting` model TCP's behavior under network faults.
 //! * `forgetting` models idle and forgotten connections, and `throttling` mutes the connections of throttled clients.
 //! * `handshakes` and `tokens` authenticate connections.
-//! * `answers` applies response faults.
+//! * `answers` applies response faults, and `watching` reports closed connections to servers.
 
 mod answers;
 mod connecting;
@@ -19,6 +19,7 @@ mod network;
 mod retransmission;
 mod throttling;
 mod tokens;
+mod watching;
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -56,6 +57,8 @@ pub(super) struct Transport {
     may_forget: bool,
     /// The `client.id` of each external connection for which it differs from the name of the client's process.
     client_ids: SortedMap<ConnectionNumber, Arc<str>>,
+    /// The client and the server of each connection that its server watches.
+    watched: SortedMap<ConnectionNumber, (ProcessIndex, ProcessIndex)>,
     answers: answers::AnswerFaults,
     /// The authentication state, which is boxed because most runs do not enable security.
     handshakes: Option<Box<Handshakes>>,

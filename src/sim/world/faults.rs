@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use super::World;
-use crate::context::Effect;
+use crate::context::{Command, Effect};
 use crate::event::{ConnectionNumber, CrashKind, FaultFact, FaultIndex, WorldFact};
 use crate::ids::ProcessId;
 use crate::scenario::FaultAction;
@@ -37,6 +37,11 @@ impl World {
             FaultTask::Connect(connection) => inbound = transport.connect_again(connection, slots, env),
             FaultTask::Answer(connection) => self.send_late_answer(connection),
             FaultTask::Unmute(connection) => inbound = transport.unmute(connection, env).map(Inbound::Process),
+            FaultTask::Hangup(connection) => {
+                if let Some(server) = transport.hang_up(connection, env) {
+                    slots[server].deliver_after_faults(PendingInput::Command(Command::ConnectionClosed(connection)), env);
+                }
+            }
             FaultTask::Strike(fault) => self.strike(fault),
             FaultTask::Heal(fault) => self.heal(fault),
             FaultTask::Restart(fault, index) => self.restart_after_shutdown(fault, index),

@@ -22,6 +22,7 @@ impl World {
                 Arc::make_mut(&mut self.env.roles).add_transactional_id(id);
             }
             Fact::Group(_)
+            | Fact::Share(_)
             | Fact::Transaction(_)
             | Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. })
             | Fact::Log(LogFact::TransactionEnded { .. }) => {}

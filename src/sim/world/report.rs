@@ -112,7 +112,9 @@ impl World {
     pub fn node(&self, process: ProcessId) -> Option<&Node> {
         match self.slots[self.env.index_of(process)].process.as_deref()? {
             Process::Node(node) => Some(node),
-            Process::Producer(_) | Process::Consumer(_) | Process::Admin(_) | Process::Service(_) => None,
+            Process::Producer(_) | Process::Consumer(_) | Process::ShareConsumer(_) | Process::Admin(_) | Process::Service(_) => {
+                None
+            }
         }
     }
 

@@ -107,6 +107,7 @@ impl World {
                 }
                 Effect::RefuseLogin { reply_to, cause } => transport.refuse_connection(reply_to.connection, cause, env),
                 Effect::Mute { connection, time, has_response } => transport.mute(connection, time, has_response, env),
+                Effect::Watch(to) => transport.watch(to.connection, env.index_of(to.client), from, env),
                 Effect::HandOver(reply) => outside.hand_over(slots[from].id, *reply),
                 // `World::end` terminates the process.
                 Effect::Halt { .. } | Effect::Exit => {}

@@ -197,6 +197,12 @@ impl Verdict {
             (has_written && holds(Allowance::Duplicates), "no record was duplicated".to_owned()),
             (has_written && holds(Allowance::Reordered), "no record was reordered".to_owned()),
             (has_read && holds(Allowance::Unread) && holds(Allowance::Skipped), "the consumer groups read every record".to_owned()),
+            (
+                account.share_groups.iter().any(|group| group.accepted > 0)
+                    && holds(Allowance::Unread)
+                    && holds(Allowance::Skipped),
+                "the share groups acknowledged every record after their start offsets".to_owned(),
+            ),
         ];
         let met = self.requirements.iter().map(|requirement| requirement.description.clone());
         let mut confirmed: Vec<String> =

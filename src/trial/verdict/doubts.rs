@@ -54,6 +54,15 @@ pub(super) fn of_run(evidence: &RunEvidence<'_>) -> Vec<Doubt> {
         let records = counted(reader.unread + reader.unread_after_stop, "record");
         doubts.push((Allowance::Unread, format!("{noun} {} left {records} unread", reader.name)));
     }
+    let shares = scenario.consumers.iter().filter_map(|consumer| consumer.setup.share.as_ref());
+    for name in shares.map(|share| share.group.as_str()).collect::<std::collections::BTreeSet<_>>() {
+        let group = account.share_groups.iter().find(|group| group.name == name).cloned().unwrap_or_default();
+        if let open @ 1.. = group.unacknowledged + group.undelivered {
+            doubts.push((Allowance::Unread, format!("share group {name} left {} unacknowledged", counted(open, "record"))));
+        } else if counts.acked > 0 && group.accepted + group.rejected + group.exhausted + group.deleted == 0 {
+            doubts.push((Allowance::Idle, format!("share group {name} received no record{}", unmet_replication(scenario))));
+        }
+    }
     let inputs: Vec<&String> = scenario.producers.iter().map(|producer| &producer.setup.topic).collect();
     let outputs = scenario.consumers.iter().filter_map(|consumer| Some(&consumer.setup.application.writes.as_ref()?.topic));
     for topic in
@@ -128,4 +137,20 @@ pub(super) fn of_applications(scenario: Option<&Scenario>, findings: &Findings, 
         doubts.push((Allowance::Idle, "the application used a consumer group but fetched no record".to_owned()));
     }
     doubts
+}
+
+/// Returns a clause that names the replication factors of a share group's internal topics if the cluster is too small for them.
+fn unmet_replication(scenario: &Scenario) -> String {
+    let config = &scenario.cluster.config;
+    let factors = [
+        ("offsets.topic.replication.factor", config.offsets_topic_replication),
+        ("share.coordinator.state.topic.replication.factor", config.share_topic_replication),
+    ];
+    let unmet = factors.into_iter().filter(|(_, factor)| *factor > u32::from(scenario.cluster.brokers));
+    let settings: Vec<String> = unmet.map(|(key, factor)| format!("{key}={factor}")).collect();
+    if settings.is_empty() {
+        String::new()
+    } else {
+        format!(", because the cluster has too few brokers for {}", settings.join(" and "))
+    }
 }

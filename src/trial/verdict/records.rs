@@ -1,9 +1,9 @@
 //! The rules that read the client summary. These rules apply to simulated clients, services and external applications alike.
 
-use super::reason::{LEADERLESS, SKIPPED};
+use super::reason::{LEADERLESS, RECORDS, SKIPPED};
 use super::{FailureKind, FailureReason, Verdict};
 use crate::check::Account;
-use crate::check::account::{ReaderAccount, SkipCause, Skipped};
+use crate::check::account::{ReaderAccount, ShareGroupAccount, SkipCause, Skipped};
 use crate::event::counted;
 
 /// The maximum number of partitions or users that a verdict lists.
@@ -23,6 +23,18 @@ impl Verdict {
             }
             self.skipped_records += total(&skipped);
             self.failures.extend(skip_failure(group, &skipped));
+        }
+        for group in &account.share_groups {
+            self.skipped_records += group.exhausted + group.deleted;
+            self.failures.extend(share_skip_failure(group));
+        }
+        if let Some((factor, brokers)) = account.missing_share_state {
+            let summary = format!(
+                "no share group can receive records, because share.coordinator.state.topic.replication.factor is {factor} and the \
+                 cluster has {}",
+                counted(brokers, "available broker")
+            );
+            self.failures.push(FailureReason::new(RECORDS, FailureKind::NothingTested, summary));
         }
     }
 
@@ -45,6 +57,17 @@ impl Verdict {
 
 fn total(skipped: &[&Skipped]) -> u64 {
     skipped.iter().map(|skipped| skipped.records).sum()
+}
+
+/// Returns a failure if a share group lost records that no member had accepted or rejected.
+fn share_skip_failure(group: &ShareGroupAccount) -> Option<FailureReason> {
+    let name = &group.name;
+    let summary = match (group.exhausted, group.deleted) {
+        (0, 0) => return None,
+        (0, deleted) => format!("share group {name} skipped {} that the log no longer had", counted(deleted, "record")),
+        (exhausted, _) => format!("share group {name} archived {} at the delivery count limit", counted(exhausted, "record")),
+    };
+    Some(FailureReason::new(SKIPPED, FailureKind::SkippedRecords, summary.clone()).with_detail(summary).about(name))
 }
 
 fn skip_failure(group: &ReaderAccount, skipped: &[&Skipped]) -> Option<FailureReason> {

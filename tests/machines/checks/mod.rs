@@ -11,6 +11,7 @@ mod progress;
 mod quorum;
 mod records;
 mod retention;
+mod shares;
 mod start;
 mod storage;
 mod testing;

@@ -151,6 +151,8 @@ impl Bench {
             config.set(key, value)?;
         }
         let setup = ConsumerSetup {
+            fails_on: None,
+            share: None,
             process: ME,
             name: "c1".into(),
             bootstrap: brokers(),
@@ -240,7 +242,7 @@ impl Bench {
                     let whose = if purpose == Purpose::Coordinator { " as coordinator" } else { "" };
                     writeln!(closed, "{} closes its connection to {server}{whose}", self.now)?;
                 }
-                Effect::Disconnect { .. } | Effect::RefuseLogin { .. } | Effect::Mute { .. } => {
+                Effect::Disconnect { .. } | Effect::RefuseLogin { .. } | Effect::Mute { .. } | Effect::Watch(_) => {
                     return Err("a client has no clients".into());
                 }
                 Effect::HandOver(_) => return Err("no service is tested here".into()),

@@ -128,6 +128,7 @@ fn worded(record: &GroupRecord) -> String {
     match record {
         GroupRecord::Offset(_, partition, None) => format!("{} has no offset", name(partition)),
         GroupRecord::Offset(_, partition, Some(stored)) => format!("{} next is {}", name(partition), stored.offset),
+        GroupRecord::Share(..) => unreachable!("these scripts have no share groups"),
         GroupRecord::Classic(_, None) => "no classic group".to_owned(),
         GroupRecord::Classic(_, Some(group)) => {
             let members = group.members.iter().map(|member| format!("{} has {}", member.member, partitions(&member.assignment)));

@@ -112,6 +112,8 @@ impl World {
         let bootstrap = vec![BrokerId(1), BrokerId(2), BrokerId(3)];
         let assign = (0..PARTITIONS).map(|partition| ("orders".to_owned(), PartitionIndex(partition))).collect();
         let setup = ConsumerSetup {
+            fails_on: None,
+            share: None,
             process: ME,
             name: "c1".into(),
             bootstrap,

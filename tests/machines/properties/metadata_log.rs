@@ -116,7 +116,7 @@ impl Cluster {
                     }
                 }
                 Effect::Close { .. } => self.reconnect(which),
-                Effect::Disconnect { .. } | Effect::RefuseLogin { .. } | Effect::Mute { .. } => {
+                Effect::Disconnect { .. } | Effect::RefuseLogin { .. } | Effect::Mute { .. } | Effect::Watch(_) => {
                     panic!("the quorum answers every request")
                 }
                 Effect::Halt { why } => panic!("{why}"),
@@ -260,6 +260,7 @@ fn answer(server: &mut Server<Observer>, correlation: u32, item: FetchedPartitio
         | Effect::Disconnect { .. }
         | Effect::RefuseLogin { .. }
         | Effect::Mute { .. }
+        | Effect::Watch(_)
         | Effect::Halt { .. }
         | Effect::HandOver(_)
         | Effect::Exit => None,
@@ -339,6 +340,7 @@ fn requested(server: &mut Server<Observer>) -> Option<(CorrelationId, Request)> 
         | Effect::Disconnect { .. }
         | Effect::RefuseLogin { .. }
         | Effect::Mute { .. }
+        | Effect::Watch(_)
         | Effect::HandOver(_)
         | Effect::Exit => None,
         Effect::Halt { why } => panic!("{why}"),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 use tribunal::Verdict;
-use tribunal::check::account::{Account, Health, Missing, Skipped, Span, TopicLag};
+use tribunal::check::account::{Account, Health, Missing, ShareGroupAccount, Skipped, Span, TopicLag};
 use tribunal::check::counts::Counts;
 use tribunal::check::{CheckResult, IdleTime};
 use tribunal::error::ErrorCode;
@@ -133,6 +133,7 @@ pub fn of_account(account: &Account) -> Value {
     json!({
         "lost_records": account.lost_records(),
         "duplicates": account.duplicates,
+        "share_groups": account.share_groups.iter().map(of_share_group).collect::<Vec<_>>(),
         "cluster": of_health(&account.health),
         "calls": calls.collect::<Vec<_>>(),
         "without_quorum_us": account.without_quorum.0,
@@ -150,6 +151,19 @@ fn of_skipped(skipped: &Skipped) -> Value {
 fn of_lag(lag: &TopicLag) -> Value {
     let TopicLag { topic, longest_wait, until, peak, peak_at, .. } = lag;
     json!({ "topic": topic, "longest_wait_us": longest_wait.0, "until": until.word(), "peak": peak, "peak_at_us": peak_at.0 })
+}
+
+fn of_share_group(group: &ShareGroupAccount) -> Value {
+    json!({
+        "name": group.name,
+        "accepted": group.accepted,
+        "rejected": group.rejected,
+        "exhausted": group.exhausted,
+        "redelivered": group.redelivered,
+        "processed_twice": group.processed_twice,
+        "unacknowledged": group.unacknowledged,
+        "undelivered": group.undelivered,
+    })
 }
 
 fn of_health(health: &Health) -> Value {

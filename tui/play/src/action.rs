@@ -6,7 +6,7 @@ use tribunal::ids::ProcessId;
 use tribunal::trace::narration::listed;
 
 use crate::setting::{KIP_848, Setting};
-use crate::situation::Situation;
+use crate::situation::{SHARE_GROUP, Situation};
 
 /// A change to the cluster. Processes are identified by their displayed names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +23,7 @@ pub enum Action {
     /// Adds a consumer to this group.
     AddConsumer(String),
     AddGroup,
+    AddShareGroup,
     RemoveGroup(String),
     AddPartition,
     /// Is always rejected, because Kafka cannot remove a partition.
@@ -62,6 +63,7 @@ impl Action {
             Self::AddProducer => "Add a producer".to_owned(),
             Self::AddConsumer(group) => format!("Add a consumer to {group}"),
             Self::AddGroup => "Add a consumer group".to_owned(),
+            Self::AddShareGroup => "Add a share group".to_owned(),
             Self::RemoveGroup(group) => format!("Remove the group {group}"),
             Self::AddPartition => "Add a partition".to_owned(),
             Self::RemovePartition => "Remove a partition".to_owned(),
@@ -87,6 +89,7 @@ impl Action {
         let topic = now.topic();
         let is_server = |name: &str| now.find(name).is_some_and(|it| !matches!(it.process, ProcessId::Client(_)));
         let consume = |group: &str| format!("kafka-console-consumer.sh {SERVER} --topic {topic} --group {group} --from-beginning");
+        let share = |group: &str| format!("kafka-console-share-consumer.sh {SERVER} --topic {topic} --group {group}");
         let partitions = |count: usize| format!("kafka-topics.sh {SERVER} --alter --topic {topic} --partitions {count}");
         let reassign = format!("kafka-reassign-partitions.sh {SERVER} --reassignment-json-file plan.json --execute");
         let firewall = |verb: &str, peers: &[String]| format!("iptables {verb} INPUT -s {} -j DROP (and OUTPUT)", peers.join(","));
@@ -96,7 +99,9 @@ impl Action {
                 "kafka-producer-perf-test.sh {SERVER} --topic {topic} --throughput {rate} --num-records 100000 --record-size 16"
             ),
             Self::AddProducer => format!("kafka-console-producer.sh {SERVER} --topic {topic}"),
+            Self::AddConsumer(group) if now.is_share_group(group) => share(group),
             Self::AddConsumer(group) => consume(group),
+            Self::AddShareGroup => share(SHARE_GROUP),
             Self::AddGroup => consume(&now.next_group()),
             Self::RemoveGroup(_) => "consumer.close() in each member".to_owned(),
             Self::AddPartition => partitions(now.partition_count() + 1),

@@ -189,7 +189,9 @@ impl Situation<'_> {
             MenuId::Topic => ("Topic", vec![offers(vec![Action::AddPartition, Action::RemovePartition])]),
             MenuId::Consumers => {
                 let groups = || self.groups().into_iter().map(str::to_owned);
-                let actions = groups().map(Action::AddConsumer).chain([Action::AddGroup]).chain(groups().map(Action::RemoveGroup));
+                let share = groups().all(|group| !self.is_share_group(&group)).then_some(Action::AddShareGroup);
+                let added = groups().map(Action::AddConsumer).chain([Action::AddGroup]).chain(share);
+                let actions = added.chain(groups().map(Action::RemoveGroup));
                 let member = |it: &crate::plan::Instance| {
                     let choice = self.submenu(&self.find(&it.name)?);
                     let notes: Vec<&str> =

@@ -39,6 +39,7 @@ pub(crate) struct Instance {
     pub list: &'static str,
     pub table: String,
     pub group: Option<String>,
+    pub is_share_consumer: bool,
     pub start: Instant,
     /// The time at which the user removed or replaced the instance.
     pub retired: Option<Instant>,
@@ -200,7 +201,7 @@ fn check(scenario: &Scenario) -> Result<(), String> {
     let records: u64 = loads().map(|load| u64::from(load.rate) * load.until.since(load.from).as_millis() / 1_000).sum();
     let partitions: u32 = scenario.topics.iter().map(|topic| topic.partitions).sum();
     let is_placeholder = |it: &tribunal::scenario::ConsumerSpec| {
-        it.setup.config.group_id.is_none() && it.setup.assign.is_empty() && it.commands.is_empty()
+        it.setup.config.group_id.is_none() && it.setup.share.is_none() && it.setup.assign.is_empty() && it.commands.is_empty()
     };
     Err(match () {
         () if scenario.chaos.is_some() => {
@@ -224,7 +225,7 @@ fn check(scenario: &Scenario) -> Result<(), String> {
 fn instances(scenario: &Scenario) -> Vec<Instance> {
     let instance = |id: &String, process, list, start| {
         let (name, table) = (id.clone(), id.clone());
-        Instance { name, id: id.clone(), process, list, table, group: None, start, retired: None }
+        Instance { name, id: id.clone(), process, list, table, group: None, is_share_consumer: false, start, retired: None }
     };
     let producers = scenario.producers.iter().map(|it| Instance {
         retired: it.load.map(|load| load.until).filter(|_| it.setup.name.split("-v").next() == Some(LOAD)),
@@ -232,7 +233,8 @@ fn instances(scenario: &Scenario) -> Vec<Instance> {
     });
     let consumers = scenario.consumers.iter().map(|it| Instance {
         table: it.crew.clone().unwrap_or_else(|| it.setup.name.clone()),
-        group: it.setup.config.group_id.as_deref().cloned(),
+        group: it.setup.share.as_ref().map(|share| &share.group).or(it.setup.config.group_id.as_ref()).map(ToString::to_string),
+        is_share_consumer: it.setup.share.is_some(),
         ..instance(&it.setup.name, it.setup.process, "consumers", it.start)
     });
     let mut all: Vec<Instance> = Vec::new();

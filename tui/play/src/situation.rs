@@ -15,6 +15,8 @@ use crate::plan::{Instance, Plan};
 use crate::setting::Setting;
 
 const GROUP_NAMES: [&str; 3] = ["billing", "shipping", "audit"];
+/// The name of the share group that the user can add.
+pub(crate) const SHARE_GROUP: &str = "queue";
 
 #[derive(Clone, Copy)]
 pub(crate) struct Situation<'a> {
@@ -109,6 +111,10 @@ impl<'a> Situation<'a> {
             groups.extend((!groups.contains(&group)).then_some(group));
         }
         groups
+    }
+
+    pub fn is_share_group(&self, group: &str) -> bool {
+        self.plan.is_some_and(|plan| plan.instances.iter().any(|it| it.is_share_consumer && it.group.as_deref() == Some(group)))
     }
 
     /// Returns the name for a new group. The name of a removed group is used again, so that group resumes at its committed offsets.

@@ -24,6 +24,9 @@ fn rule(kind: StepKind) -> &'static str {
         }
         StepKind::Read | StepKind::Process => "A consumer can read a record only after every in-sync replica has it.",
         StepKind::Commit | StepKind::Position => "A group stores its progress as committed offsets, and a new owner resumes there.",
+        StepKind::Acquire | StepKind::Accept | StepKind::Release | StepKind::Archive => {
+            "A member of a share group holds a lock on each record until it acknowledges the record or the lock expires."
+        }
         StepKind::Election => {
             "The controller elects a leader when the old one is fenced or the preferred replica is back. It chooses an in-sync \
              replica if it can. Any other replica may lack acknowledged records."

@@ -98,7 +98,7 @@ fn the_moving_picture_shows_the_run() {
 }
 
 /// Each animation, with its scenario and the page that shows it.
-const SCENES: [(&str, &str, &str); 23] = [
+const SCENES: [(&str, &str, &str); 24] = [
     ("pictures/bobs-order.svg", "book/scenarios/bobs-order.toml", "README.md"),
     ("pictures/tour.svg", "00-tour", "book/src/00-tour.md"),
     ("pictures/01-one-log.svg", "01-one-log", "book/src/01-one-log.md"),
@@ -122,6 +122,7 @@ const SCENES: [(&str, &str, &str); 23] = [
     ("pictures/rolling-restart.svg", "rolling-restart", "book/src/18-running-it.md"),
     ("pictures/20-who-may-read.svg", "20-who-may-read", "book/src/20-who-may-read.md"),
     ("pictures/21-three-regions.svg", "21-three-regions", "book/src/21-regions.md"),
+    ("pictures/22-share-groups.svg", "22-share-groups", "book/src/22-share-groups.md"),
 ];
 
 #[test]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
-    ApiKey, ClientFact, ControllerFact, Event, Fact, FaultFact, FaultIndex, GroupFact, NetworkFact, WorldFact,
+    ApiKey, ClientFact, ControllerFact, Event, Fact, FaultFact, FaultIndex, GroupFact, NetworkFact, ShareFact, WorldFact,
 };
 use tribunal_model::ids::{BrokerSet, ProcessId, Step};
 use tribunal_model::time::{Duration, Instant};
@@ -92,11 +92,16 @@ impl Activity {
                 self.fetched_records += to.0.saturating_sub(from.0);
                 self.note_record(Some(process));
             }
+            Fact::Share(ShareFact::RecordsAcquired { client, records, .. }) => {
+                self.fetched_records += records.iter().map(|range| range.last.next().since(range.first)).sum::<u64>();
+                self.note_record(Some(*client));
+            }
             Fact::Client(ClientFact::DependencyCalled { .. }) => {
                 self.active.insert(process);
                 self.connected.insert(process);
             }
             Fact::Client(ClientFact::Subscribed { group, .. })
+            | Fact::Share(ShareFact::ShareMemberJoined { group, .. })
             | Fact::Group(GroupFact::MemberJoined { group, .. } | GroupFact::OffsetCommitted { group, .. })
                 if !self.groups.contains(group.as_str()) =>
             {

@@ -26,6 +26,7 @@ mod queued;
 mod readable;
 mod reads;
 pub(super) mod sends;
+mod shares;
 mod skips;
 mod text;
 mod writes;
@@ -52,6 +53,7 @@ use writes::Writers;
 pub use activity::{Activity, ClientHalt};
 pub use health::{ExpiredCertificate, Health, OutOfSync};
 pub use lag::{Handled, TopicLag};
+pub use shares::ShareGroupAccount;
 pub use skips::{SkipCause, Skipped};
 
 /// The grace period at the end of a run. Records written during the grace period may still be in flight and do not count as
@@ -192,6 +194,9 @@ pub struct Account {
     pub producers: Vec<ProducerAccount>,
     /// The consumer groups and standalone consumers.
     pub readers: Vec<ReaderAccount>,
+    pub share_groups: Vec<ShareGroupAccount>,
+    /// The replication factor of `__share_group_state` and the number of brokers, if too few brokers prevent its creation.
+    pub missing_share_state: Option<(u32, u32)>,
     pub topics: Vec<TopicAccount>,
     /// The clients that made transaction, group membership or admin calls.
     pub calls: Vec<CallAccount>,
@@ -359,6 +364,8 @@ impl AccountFold {
         Account {
             producers: self.writers.report(self.now, names, &losses, &self.late, &self.sends),
             readers: self.readers.report(self.now, &self.losses, state),
+            share_groups: shares::report(state),
+            missing_share_state: state.shares.too_small,
             topics: self.leaders.report(self.now, names),
             calls: self.callers.report(self.now, names),
             without_quorum: Duration::ZERO,

@@ -8,8 +8,8 @@ use super::{
     TopicLag, TransactionCounts, UnwritableTopic,
 };
 use tribunal_model::error::ErrorCode;
-use tribunal_model::event::counted;
 use tribunal_model::event::keys::escaped;
+use tribunal_model::event::{SHARE_STATE_TOPIC, counted};
 use tribunal_model::time::Duration;
 
 use crate::trace::fold::thousands;
@@ -35,6 +35,7 @@ impl Account {
             let name = if reader.is_group { format!("group {}", reader.name) } else { reader.name.clone() };
             (name, reader.lines())
         });
+        let shares = self.share_groups.iter().map(|group| (format!("share group {}", group.name), group.lines()));
         let is_producer = |caller: &&CallAccount| self.producers.iter().any(|producer| producer.client == caller.client);
         let others = self.calls.iter().filter(|caller| !is_producer(caller));
         let calls = others.map(|caller| (caller.client.clone(), caller.lines()));
@@ -42,7 +43,7 @@ impl Account {
         let quorum = [("metadata quorum".to_owned(), quorum.into_iter().collect::<Vec<_>>())];
         let topics = self.topics.iter().map(|topic| (topic.topic.clone(), topic.line().into_iter().collect()));
         let cluster = self.cluster_lines().into_iter().map(|(name, line)| (name, vec![line]));
-        let all = producers.chain(calls).chain(readers).chain(topics).chain(cluster).chain(quorum);
+        let all = producers.chain(calls).chain(readers).chain(shares).chain(topics).chain(cluster).chain(quorum);
         // Escape the names that users choose, so that a group ID cannot imitate a line of the report.
         let named: Vec<(String, Vec<String>)> =
             all.filter(|(_, lines)| !lines.is_empty()).map(|(name, lines)| (escaped(name.as_bytes()), lines)).collect();
@@ -88,7 +89,12 @@ impl Account {
             let rejections = counted(rejections, "rejected connection");
             (escaped(user.as_bytes()).to_string(), format!("an expired token caused {rejections}, starting at {first}"))
         });
-        unwritable.chain(out_of_sync).chain(certificates).chain(tokens).collect()
+        let share_state = self.missing_share_state.map(|(factor, brokers)| {
+            let setting =
+                format!("share.coordinator.state.topic.replication.factor ({factor}) exceeds the number of brokers ({brokers})");
+            (SHARE_STATE_TOPIC.to_owned(), format!("{setting}, so share groups receive no records"))
+        });
+        unwritable.chain(share_state).chain(out_of_sync).chain(certificates).chain(tokens).collect()
     }
 
     /// Returns the longest period during which a client made no progress, with a description of the wait. Returns `None` if that

@@ -122,7 +122,7 @@ impl IdleTimes {
 
     fn count(&mut self, groups: &ObservedGroups, group: &GroupId, span: Duration, counts: &mut Counts) {
         let rebalancing = match groups.group(group).map(super::ObservedGroup::kind) {
-            Some(GroupKind::Consumer) => Rebalancing::Consumer,
+            Some(GroupKind::Consumer | GroupKind::Share) => Rebalancing::Consumer,
             Some(GroupKind::Classic) | None if self.cooperative.contains(group) => Rebalancing::Cooperative,
             Some(GroupKind::Classic) | None => Rebalancing::Eager,
         };

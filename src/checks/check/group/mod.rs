@@ -143,6 +143,7 @@ impl ObservedGroup {
             // after its old owner has revoked it.
             GroupKind::Classic => self.plan.get(&partition),
             GroupKind::Consumer => self.reached.get(&partition),
+            GroupKind::Share => None,
         }
     }
 

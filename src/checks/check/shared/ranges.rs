@@ -16,6 +16,10 @@ impl Ranges {
         self.runs.iter().next().map(|(base, _)| *base)
     }
 
+    pub(in crate::check) fn iter(&self) -> impl Iterator<Item = Offset> {
+        self.runs.iter().flat_map(|(base, end)| base.0..end.0).map(Offset)
+    }
+
     pub(in crate::check) fn contains(&self, offset: Offset) -> bool {
         self.runs.range(..=offset).next_back().is_some_and(|(_, end)| offset < *end)
     }

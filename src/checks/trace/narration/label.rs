@@ -148,7 +148,7 @@ pub fn event(event: &Event, ctx: LabelContext<'_>) -> Vec<String> {
             Some(vec![format!("end of fault: {}", ctx.names.fault_in_short(*fault))])
         }
         Fact::Raft(fact) => raft(fact),
-        Fact::Fault(_) | Fact::Network(_) | Fact::Transaction(_) => None,
+        Fact::Fault(_) | Fact::Network(_) | Fact::Transaction(_) | Fact::Share(_) => None,
     };
     match words {
         Some(words) => ctx.about(fold::partition(&event.fact), words),

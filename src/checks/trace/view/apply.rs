@@ -29,6 +29,7 @@ impl View {
             Fact::Client(fact) => self.apply_client(event, fact),
             Fact::Group(fact) => self.apply_group(event.process, fact),
             Fact::Transaction(fact) => self.apply_transaction(event.process, fact),
+            Fact::Share(_) => {}
             Fact::Network(fact) => self.links.apply(event, fact),
         }
     }

@@ -23,9 +23,13 @@ use super::{ApplicationSetup, CommitMode};
 use crate::client::connection::{ApplicationTimer, ClientTimer};
 use crate::client::consumer::commits::CommitWaiter;
 use tribunal_model::context::{ConsumedOffsets, Context, NewRecord};
+use tribunal_model::event::ClientFact;
 use tribunal_model::event::TransactionCall;
 use tribunal_model::ids::{Digest, LeaderEpoch, Offset, TopicPartition};
 use tribunal_model::time::{Duration, Trail};
+
+/// The time that an application waits before it retries a record that it could not process.
+const RETRY_BACKOFF: Duration = Duration::from_secs(1);
 
 /// A record that a poll returned.
 #[derive(Clone, Debug)]
@@ -40,6 +44,8 @@ pub(super) struct PolledRecord {
     pub(super) digest: Digest,
     /// The output record that the application writes for this record.
     pub(super) output: Option<Box<NewRecord>>,
+    /// Whether every attempt to process the record fails.
+    pub(super) fails: bool,
     /// The poll that returned the record. The trace records this poll as the cause of the record's processing events.
     pub(super) polled: Trail,
 }
@@ -193,8 +199,14 @@ impl Consumer {
         }
     }
 
-    /// Finishes processing the current record. Returns whether the application must wait until the record's offset is committed.
+    /// Finishes processing the current record. Returns whether the application must wait, either until the record's offset is
+    /// committed or until it retries a record that has failed.
     fn finish_record(&mut self, cx: &mut Context<'_>) -> bool {
+        if let Some(&PolledRecord { partition, offset, fails: true, .. }) = self.application.records.front() {
+            cx.emit(ClientFact::RecordFailed { partition, offset });
+            self.set_application_timer(ApplicationTimer::Processed, RETRY_BACKOFF.plus(self.application.per_record), cx);
+            return true;
+        }
         let Some(mut record) = self.application.records.pop_front() else { return false };
         self.finish_or_write(&mut record, cx);
         if self.application.commit != CommitMode::EachRecord {

@@ -44,7 +44,7 @@ impl Consumer {
         let setup = Arc::clone(&kafka.setup);
         let writer = ApplicationWriter::of(&setup);
         kafka.commits_by_itself = setup.application.commit == CommitMode::Auto;
-        kafka.keeps_values = setup.application.writes.is_some();
+        kafka.keeps_values = setup.application.writes.is_some() || setup.fails_on.is_some();
         let application = Application::new(&setup.application, kafka.group.is_some());
         Self { kafka, application, writer, commands: VecDeque::new() }
     }
@@ -135,6 +135,7 @@ impl Consumer {
                 leader_epoch: record.leader_epoch,
                 digest: record.digest,
                 output: output(record, bodies.get(index).and_then(|body| body.value.as_ref())),
+                fails: self.kafka.setup.fails(record.key.as_ref(), bodies.get(index).and_then(|body| body.value.as_ref())),
                 polled: *polled,
             }));
         }

@@ -111,6 +111,8 @@ impl Service {
     fn consumer(&self, number: u8, name: String, config: ConsumerConfig) -> ServiceClient {
         let ServiceSetup { process, bootstrap, variants, .. } = &*self.setup;
         let setup = ConsumerSetup {
+            fails_on: None,
+            share: None,
             process: *process,
             name,
             bootstrap: bootstrap.clone(),

@@ -25,10 +25,10 @@ use replies::Amendment;
 use requests::{AccessDecision, RequestAuthorizer};
 use tribunal_model::config::BrokerConfig;
 use tribunal_model::context::{Context, ReplyTo};
-use tribunal_model::event::{Acks, DenialFacts, NetworkFact};
-use tribunal_model::ids::ProcessId;
+use tribunal_model::event::{Acks, ApiKey, DenialFacts, NetworkFact};
+use tribunal_model::ids::{ProcessId, TopicPartition};
 use tribunal_model::protocol::Request;
-use tribunal_model::security::{Access, Identity, Login, Peer, Rights};
+use tribunal_model::security::{Access, Identity, Login, Operation, Peer, Rights};
 use tribunal_model::sorted::SortedSet;
 use tribunal_model::time::Trail;
 
@@ -99,16 +99,7 @@ impl Guard {
         let has_answer = !matches!(&request, Request::Produce(produce) if produce.acks == Acks::None);
         let mut judge = RequestAuthorizer { rights, image, creates_topics: config.auto_create_topics, missing: Vec::new() };
         let verdict = judge.judge(&mut request);
-        let mut trail = cx.trail();
-        if self.denied.len() > REMEMBERED_MAX {
-            self.denied.clear();
-        }
-        for (operation, kind, name) in judge.missing {
-            let denied_by = rights.denied_by(operation, kind, &name).cloned();
-            let denial = Arc::new(DenialFacts { identity: Arc::clone(client), api, operation, kind, name, denied_by });
-            let is_repeated = !self.denied.insert((reply_to.client, Arc::clone(&denial)));
-            trail = Trail { cause: cx.emit(NetworkFact::AccessDenied { client: reply_to.client, denial, is_repeated }), ..trail };
-        }
+        let trail = self.report_denials(judge, client, api, reply_to, cx);
         match verdict {
             AccessDecision::Refused(response) if has_answer => {
                 cx.resume(trail);
@@ -131,6 +122,46 @@ impl Guard {
                 Some(request)
             }
         }
+    }
+
+    /// Returns the partitions that the sender of the current request may not read. A share session adds partitions that the request
+    /// does not list, so its handler calls this method after it has updated the session.
+    pub(crate) fn unreadable(
+        &mut self,
+        partitions: impl Iterator<Item = TopicPartition>,
+        api: ApiKey,
+        reply_to: ReplyTo,
+        (image, config): SecurityState<'_>,
+        cx: &mut Context<'_>,
+    ) -> Vec<TopicPartition> {
+        let Some(client) = cx.peer().map(|peer| Arc::clone(&peer.identity)) else { return Vec::new() };
+        let rights = Rights::new(&client, config, image.acls());
+        let mut judge = RequestAuthorizer { rights, image, creates_topics: false, missing: Vec::new() };
+        let denied = partitions.filter(|partition| !judge.may_by_id(Operation::Read, *partition)).collect();
+        self.report_denials(judge, &client, api, reply_to, cx);
+        denied
+    }
+
+    /// Emits an event for each missing permission, and returns the trail for a response that those events explain.
+    fn report_denials(
+        &mut self,
+        judge: RequestAuthorizer<'_>,
+        client: &Arc<Identity>,
+        api: ApiKey,
+        reply_to: ReplyTo,
+        cx: &mut Context<'_>,
+    ) -> Trail {
+        let mut trail = cx.trail();
+        if self.denied.len() > REMEMBERED_MAX {
+            self.denied.clear();
+        }
+        for (operation, kind, name) in judge.missing {
+            let denied_by = judge.rights.denied_by(operation, kind, &name).cloned();
+            let denial = Arc::new(DenialFacts { identity: Arc::clone(client), api, operation, kind, name, denied_by });
+            let is_repeated = !self.denied.insert((reply_to.client, Arc::clone(&denial)));
+            trail = Trail { cause: cx.emit(NetworkFact::AccessDenied { client: reply_to.client, denial, is_repeated }), ..trail };
+        }
+        trail
     }
 
     /// Applies authorization results to outgoing responses. Call this method at the end of every step.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::controller::image::MetadataImage;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::TopicPartition;
-use tribunal_model::protocol::{ApiKey, DescribedGroup, Response};
+use tribunal_model::protocol::{ApiKey, ConsumerGroupDescribeResponse, DescribedGroup, Response, ShareGroupDescribeResponse};
 use tribunal_model::security::{Access, Identity, Operation, ResourceKind, Rights};
 
 /// The items that were removed from a request because they were denied.
@@ -39,6 +39,8 @@ pub(super) fn may_disclose(api: ApiKey) -> bool {
             | ApiKey::DescribeTransactions
             | ApiKey::ConsumerGroupDescribe
             | ApiKey::ConsumerGroupHeartbeat
+            | ApiKey::ShareGroupDescribe
+            | ApiKey::DescribeShareGroupOffsets
     )
 }
 
@@ -67,12 +69,16 @@ impl Amendment {
                 let found = described.transactions.iter_mut().filter_map(|(_, result)| result.as_mut().ok());
                 found.for_each(|transaction| transaction.partitions.retain(sees_partition));
             }
-            Response::ConsumerGroupDescribe(described) => {
+            Response::DescribeShareGroupOffsets(described) => {
+                described.partitions.retain(|(named, _)| sees(ResourceKind::Topic, &named.topic));
+            }
+            Response::ConsumerGroupDescribe(ConsumerGroupDescribeResponse { groups })
+            | Response::ShareGroupDescribe(ShareGroupDescribeResponse { groups }) => {
                 let has_hidden = |group: &DescribedGroup| {
                     let mut partitions = group.members.iter().flat_map(|member| member.assignment.iter().chain(&member.target));
                     partitions.any(|named| !sees(ResourceKind::Topic, &named.topic))
                 };
-                for (_, result) in described.groups.iter_mut().filter(|(_, result)| result.as_ref().is_ok_and(has_hidden)) {
+                for (_, result) in groups.iter_mut().filter(|(_, result)| result.as_ref().is_ok_and(has_hidden)) {
                     *result = Err(ErrorCode::TopicAuthorizationFailed);
                 }
             }
@@ -111,6 +117,10 @@ impl RefusedItems {
             FindCoordinator.coordinators,
             DescribeGroups.groups,
             ConsumerGroupDescribe.groups,
+            ShareGroupDescribe.groups,
+            DescribeShareGroupOffsets.partitions,
+            AlterShareGroupOffsets.partitions,
+            DeleteShareGroupOffsets.topics,
             DeleteGroups.groups,
             DescribeTransactions.transactions,
             CreateTopics.topics,

@@ -9,9 +9,10 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::is_internal;
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::{
-    AddPartitionsToTxnResponse, ConfigResource, CoordinatorType, CreatePartitionsResponse, DeleteTopicsResponse, FetchResponse,
-    FetchedOffset, FetchedPartition, IncrementalAlterConfigsResponse, ItemsDone, MetadataRequest, OffsetDeleteResponse,
-    OffsetFetchResponse, Refusable, Request, Response,
+    AddPartitionsToTxnResponse, AlterShareGroupOffsetsResponse, ConfigResource, CoordinatorType, CreatePartitionsResponse,
+    DeleteShareGroupOffsetsResponse, DeleteTopicsResponse, DescribeShareGroupOffsetsResponse, FetchResponse, FetchedOffset,
+    FetchedPartition, IncrementalAlterConfigsResponse, ItemsDone, MetadataRequest, OffsetDeleteResponse, OffsetFetchResponse,
+    Refusable, Request, Response,
 };
 use tribunal_model::security::Operation::{
     self, Alter, AlterConfigs, ClusterAction, Create, Delete, Describe, DescribeConfigs, IdempotentWrite, Read, Write,
@@ -84,7 +85,8 @@ impl RequestAuthorizer<'_> {
         if let Err(code) = self.judge_whole(request) {
             return AccessDecision::Refused(request.refused(code));
         }
-        let refused = self.split_partitions(request).or_else(|| self.split_names(request));
+        let refused =
+            self.split_partitions(request).or_else(|| self.split_names(request)).or_else(|| self.split_share_offsets(request));
         // For Metadata, OffsetFetch and OffsetDelete, the handler must run even if every item is denied, because the response also
         // contains other data, such as the broker list or a group-level error.
         let is_asked_anyway = matches!(request, Request::Metadata(_) | Request::OffsetFetch(_) | Request::OffsetDelete(_));
@@ -108,7 +110,7 @@ impl RequestAuthorizer<'_> {
 
     /// Checks a permission by topic ID. An unknown topic ID passes the check, because the response cannot reveal anything about a
     /// topic. The request handler then returns an error for the unknown topic ID.
-    fn may_by_id(&mut self, operation: Operation, partition: TopicPartition) -> bool {
+    pub(super) fn may_by_id(&mut self, operation: Operation, partition: TopicPartition) -> bool {
         let image = self.image;
         image.topic(partition.topic).is_none_or(|topic| self.may(operation, Topic, &topic.name))
     }
@@ -139,6 +141,15 @@ impl RequestAuthorizer<'_> {
                 // The partition assignment in the response would reveal that a topic exists and how many partitions it has.
                 heartbeat.topics.iter().flatten().try_for_each(|topic| self.need(Describe, Topic, topic))
             }
+            Request::ShareGroupHeartbeat(heartbeat) => {
+                self.need(Read, Group, &heartbeat.group)?;
+                heartbeat.topics.iter().flatten().try_for_each(|topic| self.need(Describe, Topic, topic))
+            }
+            // The handlers authorize the topics, which depend on the share session (see `Guard::unreadable`).
+            Request::ShareFetch(_) | Request::ShareAcknowledge(_) => self.need(Read, Group, request.group().unwrap_or_default()),
+            Request::DescribeShareGroupOffsets(describe) => self.need(Describe, Group, &describe.group),
+            Request::AlterShareGroupOffsets(alter) => self.need(Read, Group, &alter.group),
+            Request::DeleteShareGroupOffsets(delete) => self.need(Delete, Group, &delete.group),
             Request::OffsetFetch(fetch) => self.need(Describe, Group, &fetch.group),
             Request::OffsetDelete(delete) => self.need(Delete, Group, &delete.group),
             Request::InitProducerId(init) => match &init.transactional_id {
@@ -174,6 +185,11 @@ impl RequestAuthorizer<'_> {
             | Request::BrokerHeartbeat(_)
             | Request::AllocateProducerIds(_)
             | Request::Envelope(_)
+            | Request::InitializeShareGroupState(_)
+            | Request::ReadShareGroupState(_)
+            | Request::WriteShareGroupState(_)
+            | Request::DeleteShareGroupState(_)
+            | Request::ReadShareGroupStateSummary(_)
             | Request::Vote(_)
             | Request::BeginQuorumEpoch(_)
             | Request::EndQuorumEpoch(_)
@@ -193,6 +209,7 @@ impl RequestAuthorizer<'_> {
             | Request::IncrementalAlterConfigs(_)
             | Request::DescribeGroups(_)
             | Request::ConsumerGroupDescribe(_)
+            | Request::ShareGroupDescribe(_)
             | Request::ListGroups(_)
             | Request::DeleteGroups(_)
             | Request::DescribeTransactions(_)
@@ -287,6 +304,9 @@ impl RequestAuthorizer<'_> {
             Request::ConsumerGroupDescribe(describe) => {
                 split_request(describe, |all| &mut all.groups, Group.refusal(), |group| self.may(Describe, Group, group))
             }
+            Request::ShareGroupDescribe(describe) => {
+                split_request(describe, |all| &mut all.groups, Group.refusal(), |group| self.may(Describe, Group, group))
+            }
             Request::DeleteGroups(delete) => {
                 split_request(delete, |all| &mut all.groups, Group.refusal(), |group| self.may(Delete, Group, group))
             }
@@ -318,6 +338,37 @@ impl RequestAuthorizer<'_> {
                 |refused| {
                     let items = refused.iter().map(|change| (change.key.clone(), owner_of(&change.resource).0.refusal()));
                     IncrementalAlterConfigsResponse(items_refused(items)).into()
+                },
+            ),
+            _ => None,
+        }
+    }
+
+    /// Removes the denied items from the admin requests for the offsets of a share group.
+    fn split_share_offsets(&mut self, request: &mut Request) -> Option<RefusedItems> {
+        match request {
+            Request::DescribeShareGroupOffsets(describe) => split(
+                describe.partitions.as_mut()?,
+                |named| self.may(Describe, Topic, &named.topic),
+                |refused| {
+                    let partitions = refused.into_iter().map(|named| (named, Err(NO_TOPIC))).collect();
+                    DescribeShareGroupOffsetsResponse { error: None, partitions }.into()
+                },
+            ),
+            Request::AlterShareGroupOffsets(alter) => split(
+                &mut alter.partitions,
+                |(named, _)| self.may(Read, Topic, &named.topic),
+                |refused| {
+                    let partitions = refused.into_iter().map(|(named, _)| (named, Some(NO_TOPIC))).collect();
+                    AlterShareGroupOffsetsResponse { error: None, partitions }.into()
+                },
+            ),
+            Request::DeleteShareGroupOffsets(delete) => split(
+                &mut delete.topics,
+                |topic| self.may(Read, Topic, topic),
+                |refused| {
+                    let topics = refused.into_iter().map(|topic| (topic, Some(NO_TOPIC))).collect();
+                    DeleteShareGroupOffsetsResponse { error: None, topics }.into()
                 },
             ),
             _ => None,

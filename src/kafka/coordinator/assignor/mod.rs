@@ -16,6 +16,7 @@
 
 mod balance;
 mod range;
+pub(super) mod simple;
 mod uniform;
 
 use tribunal_model::sorted::SortedMap;

@@ -205,7 +205,7 @@ impl RunReport<'_> {
         Ok(())
     }
 
-    /// Returns a line such as `Checks: 24 passed, 23 not applicable, 1 violated: any-ack-durable`.
+    /// Returns a line such as `Checks: 24 passed, 27 not applicable, 1 violated: any-ack-durable`.
     fn check_counts(&self) -> String {
         let named = |statuses: &[Status]| -> Vec<&str> {
             self.outcome.checks.iter().filter(|check| statuses.contains(&check.status)).map(|check| check.name).collect()

@@ -10,6 +10,7 @@ use tribunal::trace::view::ProcessState;
 use super::{Editor, Outcome, within};
 use crate::plan::{Instance, LOAD, push, time};
 use crate::setting::{KIP_848, Setting};
+use crate::situation::SHARE_GROUP;
 
 const PRODUCERS_MAX: usize = 3;
 const GROUPS_MAX: usize = 3;
@@ -83,9 +84,19 @@ impl Editor<'_> {
         let number = u16::try_from(self.plan.instances.len() + self.plan.scenario.services.len() + 2).unwrap_or(u16::MAX);
         let keys = [("id", id.as_str().into()), ("number", i64::from(number).into()), ("start", time(start))];
         table.extend(keys.map(|(key, value)| (key.to_owned(), value)));
+        let (name, process, is_share_consumer) = (name.to_owned(), ProcessId::Client(number), table.contains_key("share-group"));
         push(&mut self.plan.values, list, table);
-        let (name, process) = (name.to_owned(), ProcessId::Client(number));
-        self.plan.instances.push(Instance { name, table: id.clone(), id, process, list, group, start, retired: None });
+        self.plan.instances.push(Instance {
+            name,
+            table: id.clone(),
+            id,
+            process,
+            list,
+            group,
+            is_share_consumer,
+            start,
+            retired: None,
+        });
     }
 
     pub(super) fn send(&mut self, producer: &str, key: &str) -> Outcome {
@@ -173,10 +184,24 @@ impl Editor<'_> {
         self.add_consumer(&self.now.next_group())
     }
 
+    /// Adds a share group without `group-config`, because that key takes effect at the start of the run and would change the past.
+    pub(super) fn add_share_group(&mut self) -> Outcome {
+        within(self.now.groups().len(), GROUPS_MAX, "consumer groups")?;
+        let topic = self.plan.topic.as_str();
+        let mut table = toml! { share-group = SHARE_GROUP topics = [topic] };
+        configure(&mut table, Setting::ProcessingTime, &self.now.setting(Setting::ProcessingTime));
+        self.start(("consumers", &self.next_name('c')), table, Some(SHARE_GROUP.to_owned()), self.at);
+        Ok("A new share group starts at the end of the log, once its first member has an assignment.".to_owned())
+    }
+
     pub(super) fn add_consumer(&mut self, group: &str) -> Outcome {
         let members = self.instances(|it| it.group.as_deref() == Some(group));
         within(members.len(), MEMBERS_MAX, "members of a group")?;
-        let model = members.last().or_else(|| self.plan.instances.iter().rfind(|it| it.group.is_some()));
+        if let Some(member) = members.last().filter(|member| member.is_share_consumer) {
+            self.start(("consumers", &self.next_name('c')), self.shared_keys(member), Some(group.to_owned()), self.at);
+            return Ok(String::new());
+        }
+        let model = members.last().or_else(|| self.plan.instances.iter().rfind(|it| it.group.is_some() && !it.is_share_consumer));
         let mut table = model.map(|model| self.shared_keys(model)).unwrap_or_default();
         if let Some(config) = within_table(&mut table, "config") {
             config.retain(|key, _| !["group.id", "group.instance.id"].contains(&key));
@@ -218,7 +243,12 @@ impl Editor<'_> {
     pub(super) fn set_for_clients(&mut self, setting: Setting, value: &str) -> String {
         self.plan.client_settings.insert(setting, value.to_owned());
         let mut names = Vec::new();
-        for old in self.instances(|it| if setting == Setting::Acks { it.list == "producers" } else { it.group.is_some() }) {
+        let applies = |instance: &Instance| match setting {
+            Setting::Acks => instance.list == "producers",
+            Setting::Assignor => instance.group.is_some() && !instance.is_share_consumer,
+            _ => instance.group.is_some(),
+        };
+        for old in self.instances(applies) {
             // An instance that has not started has not read its settings yet.
             if old.start >= self.at {
                 let own = self.plan.table_mut(old.list, &old.id);

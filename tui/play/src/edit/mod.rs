@@ -67,6 +67,7 @@ impl Editor<'_> {
             Action::AddProducer => return self.add_producer(),
             Action::AddConsumer(group) => return self.add_consumer(group),
             Action::AddGroup => return self.add_group(),
+            Action::AddShareGroup => return self.add_share_group(),
             Action::RemoveGroup(group) => self.remove_clients(|it| it.group.as_ref() == Some(group)),
             Action::AddPartition => return self.add_partition(),
             Action::RemovePartition => return Err(self.removal_error()),

@@ -28,6 +28,21 @@ fn a_new_consumer_takes_over_a_partition_and_the_captions_say_so() {
 }
 
 #[test]
+fn a_share_group_can_be_added_and_its_members_acquire_new_records() {
+    let mut playground = started();
+    playground.choose(&MenuId::Consumers, "Add a share group");
+    playground.wait(8_000);
+    playground.choose(&MenuId::Consumers, "Add a consumer to queue");
+    playground.set(Setting::Assignor, "roundrobin");
+    playground.wait(3_000);
+    playground.perform(Action::Send { producer: "p1".to_owned(), key: "job".to_owned() });
+    playground.wait(2_000);
+    let story = playground.story();
+    assert!(story.contains("c3 joins share group queue.") && story.contains("has accepted \"job\"."), "{story}");
+    assert_eq!(tribunal::run(&playground.saved_exactly(), 1).counts.share_accepted, 1);
+}
+
+#[test]
 fn a_lost_record_is_shown_when_it_happens_and_the_saved_file_loses_it_too() {
     let mut playground = started();
     playground.set(Setting::Acks, "1");

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tribunal::event::keys::{one_line, readable};
-use tribunal::event::{Acks, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupId, LogFact, Names, is_internal};
+use tribunal::event::{Acks, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupId, LogFact, Names, ShareFact, is_internal};
 use tribunal::ids::{BrokerId, Offset, ProcessId, TopicPartition};
 
 /// The maximum number of characters of a key or a value in a cell.
@@ -64,7 +64,7 @@ pub(super) enum ReaderId {
     External(Arc<String>),
 }
 
-/// A consumer group, or a consumer that belongs to no group.
+/// A consumer group, a share group, or a consumer that belongs to no group.
 #[derive(Clone, Debug)]
 pub(super) struct Subscriber {
     pub id: ReaderId,
@@ -77,6 +77,7 @@ pub(super) struct Subscriber {
     pub member_width: i32,
     /// Whether the application reports each record that it has processed. Otherwise, a record counts as consumed when it is read.
     pub processes: bool,
+    pub is_share_group: bool,
 }
 
 impl Subscriber {
@@ -146,6 +147,7 @@ impl Cast {
                 Fact::Log(fact) => self.observe_log(fact, names),
                 Fact::Client(fact) => self.observe_client(event.process, fact, names),
                 Fact::Group(fact) => self.observe_group(fact),
+                Fact::Share(fact) => self.observe_share(event.process, fact, names),
                 _ => {}
             }
         }
@@ -168,6 +170,7 @@ impl Cast {
         match &event.fact {
             Fact::Client(ClientFact::RecordsFetched { client, .. }) => self.by_client.get(client).copied(),
             Fact::Group(fact) => self.reader_of_group(fact.group()?),
+            Fact::Share(fact) => self.reader_of_group(fact.group()?),
             _ => self.by_process.get(&event.process).copied(),
         }
     }
@@ -265,6 +268,29 @@ impl Cast {
         }
     }
 
+    fn observe_share(&mut self, process: ProcessId, fact: &ShareFact, names: &Names) {
+        let (ShareFact::ShareSubscribed { group, .. }
+        | ShareFact::ShareMemberJoined { group, .. }
+        | ShareFact::ShareAssignmentDecided { group, .. }) = fact
+        else {
+            return;
+        };
+        let index = self.add(ReaderId::Group(Arc::clone(group)), group);
+        match fact {
+            ShareFact::ShareMemberJoined { member, .. } => {
+                self.clients.insert(Arc::clone(&member.member), Arc::clone(&member.client));
+            }
+            ShareFact::ShareAssignmentDecided { assignment, .. } => {
+                assignment.members.iter().flat_map(|(_, assigned)| assigned).for_each(|partition| self.add_lane(index, *partition));
+            }
+            _ => self.add_member(index, process, names),
+        }
+        // A share group is labeled with the number of its members instead of a member's name.
+        if let Some(reader) = self.readers.get_mut(index) {
+            (reader.is_share_group, reader.processes, reader.member_width) = (true, true, columns("99 members".len()));
+        }
+    }
+
     fn add(&mut self, id: ReaderId, name: &str) -> usize {
         *self.by_id.entry(id.clone()).or_insert_with(|| {
             let name = one_line(name).into_owned();
@@ -275,6 +301,7 @@ impl Cast {
                 lanes: BTreeSet::new(),
                 member_width: 0,
                 processes: false,
+                is_share_group: false,
             });
             self.readers.len() - 1
         })

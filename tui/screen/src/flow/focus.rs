@@ -151,12 +151,13 @@ impl Flow {
         let recent = past.iter().rev().take(64).find_map(|it| cast.lane_index(it.partition?).filter(is_shown));
         let written = lanes.iter().copied().find(|lane| cast.lanes.get(*lane).is_some_and(|lane| lane.records > 0));
         let main = selected.or(recent).or(written).or(lanes.first().copied()).unwrap_or(0);
+        let has_share_groups = cast.readers.iter().any(|reader| reader.is_share_group);
         let layers: BTreeSet<Layer> = match self.script.layers(step) {
             Some(layers) => layers.iter().copied().collect(),
             // A fixed set of layers keeps the rows in place, because the steps of a live run cannot be foreseen.
             None if self.is_live => {
                 let transactions = shown().any(|lane| lane.has_transactions).then_some(Layer::Transactions);
-                transactions.into_iter().chain([Layer::Group]).collect()
+                transactions.into_iter().chain(has_share_groups.then_some(Layer::Share)).chain([Layer::Group]).collect()
             }
             None => {
                 let current = past.last().map_or(StepKind::Opening, |it| it.kind);
@@ -165,6 +166,7 @@ impl Flow {
                     (Layer::Time, self.history.has_wrong_clocks && self.is_light),
                     (Layer::Keys, self.is_light && shown().any(|lane| lane.is_compacted)),
                     (Layer::Transactions, shown().any(|lane| lane.has_transactions)),
+                    (Layer::Share, has_share_groups),
                     (current.layer(), true),
                 ];
                 needed.into_iter().filter_map(|(layer, is_needed)| is_needed.then_some(layer)).collect()

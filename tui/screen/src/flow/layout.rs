@@ -325,6 +325,7 @@ impl LayoutChoices<'_> {
         for (layer, reader) in self.panels(&layout.readers).into_iter().filter(|_| attempt.panel_rows > 0) {
             let rows = match layer {
                 Layer::Group => attempt.panel_rows + i32::from(layout.is_narrow && attempt.panel_rows > 1),
+                Layer::Share => attempt.panel_rows + 1,
                 _ => 1 + i32::from(layout.is_narrow),
             };
             layout.panels.push((layer, reader, y, rows));
@@ -394,9 +395,14 @@ impl LayoutChoices<'_> {
     }
 
     fn panels(&self, readers: &[usize]) -> Vec<(Layer, usize)> {
-        let layers = [Layer::Group, Layer::Backlog, Layer::Keys].into_iter().filter(|layer| self.focus.has(*layer));
+        let layers = [Layer::Group, Layer::Share, Layer::Backlog, Layer::Keys].into_iter().filter(|layer| self.focus.has(*layer));
         let applies = |(layer, reader): &(Layer, usize)| {
-            *layer != Layer::Group || self.reader(*reader).is_some_and(|it| it.group().is_some())
+            self.reader(*reader).is_some_and(|reader| match layer {
+                Layer::Group => reader.group().is_some() && !reader.is_share_group,
+                Layer::Share => reader.is_share_group,
+                Layer::Keys => !reader.is_share_group,
+                _ => true,
+            })
         };
         layers.flat_map(|layer| readers.iter().map(move |reader| (layer, *reader))).filter(applies).collect()
     }

@@ -261,6 +261,22 @@ fn enter_and_tab_switch_layers_on_and_off() {
     assert_eq!(layers(&model), layers(&RUNS["02-grow"]));
 }
 
+#[test]
+fn the_share_layer_shows_the_holder_and_the_delivery_count_of_each_record() {
+    let third = screen("22-share-groups", "(delivery 3)");
+    assert!(row(&third, "●3").contains("✓ ✓ △●3") && row(&third, "offset 2: w-").contains(", delivery 3"), "{third}");
+    let end = screen("22-share-groups", "Share group workers accepted 5 and archived 1.");
+    assert!(row(&end, "in workers").contains("✓ ✓ ✗ ✓ ✓ ✓ △") && row(&end, "in packers").contains("stuck"), "{end}");
+}
+
+#[test]
+fn nothing_overlaps_in_a_run_with_share_groups_and_random_faults() {
+    let model = read(tribunal::scenario::embedded("shares").expect("it is built in").1);
+    for (model, caption) in walk(&model).step_by(7).take(40) {
+        SIZES.into_iter().for_each(|size| assert_eq!(collisions(&frame(&model, size)), [""; 0], "{size:?}: {caption}"));
+    }
+}
+
 const CLUSTER: &str = "name = \"test\"\nedition = 2\nduration = \"4s\"\ncluster = { brokers = 3 }\n";
 
 #[test]

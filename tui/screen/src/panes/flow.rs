@@ -21,7 +21,7 @@ const CAPTION_ROWS: u16 = 4;
 /// The minimum screen height at which the timeline has a row of labels.
 const HEIGHT_FOR_LABELS: u16 = 28;
 /// The layers that `Tab` cycles through. `Enter` toggles the replicas.
-const EXTRA_LAYERS: [Layer; 5] = [Layer::Group, Layer::Backlog, Layer::Time, Layer::Keys, Layer::Transactions];
+const EXTRA_LAYERS: [Layer; 6] = [Layer::Group, Layer::Backlog, Layer::Time, Layer::Keys, Layer::Transactions, Layer::Share];
 
 const TEXT: ViewText = ViewText {
     name: "Flow",
@@ -35,6 +35,7 @@ const TEXT: ViewText = ViewText {
         ("▲ △", "committed offset; position"),
         ("▒", "lag of the consumer group"),
         ("✓ 2× !", "consumed; twice; skipped"),
+        ("●2 ○ ✗", "share group: held; free; archived"),
         ("─▶ ━▶", "idle; in use at this step"),
         ("╌▶ ╳", "slow or unused; link down"),
         ("k✗ k+", "acknowledged but lost; duplicate"),

@@ -104,7 +104,7 @@ fn subject(fact: &Fact) -> SettingSubject {
             | ClientFact::TransactionCallRefused { .. },
         )
         | Fact::Transaction(_) => SettingSubject::Transaction,
-        Fact::Client(_) | Fact::Group(_) => SettingSubject::Reading,
+        Fact::Client(_) | Fact::Group(_) | Fact::Share(_) => SettingSubject::Reading,
         Fact::Log(LogFact::SegmentDeleted { .. } | LogFact::SegmentCleaned { .. } | LogFact::LogStartAdvanced { .. }) => {
             SettingSubject::Deletion
         }

@@ -133,7 +133,10 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
     command(
         "start",
         members::read_start,
-        &[usage("start consumer [NAME] TOPIC --group G", "starts a background consumer that prints records (or: consume … &)")],
+        &[
+            usage("start consumer [NAME] TOPIC --group G", "starts a background consumer that prints records (or: consume … &)"),
+            usage("start consumer TOPIC --share-group G", "starts a share consumer; --fails-on TEXT makes it release records"),
+        ],
     )
     .options(members::OPTIONS)
     .words(&["consumer"]),

@@ -105,16 +105,12 @@ impl Formatter {
     pub(super) fn format(&self, live: &mut Live, read: &ReadFrom<'_>, record: &ReadRecord) -> String {
         let ReadFrom { topic, partition, timestamp_type } = *read;
         let Some(fetched) = live.fetched(partition, record.offset).cloned() else {
-            return format!("{topic}-{} @{}  (cannot read the record's batch)\n", partition.partition.0, record.offset);
+            return with_place(live, topic, partition, record.offset);
         };
         let text = |bytes: &[u8]| printable(&String::from_utf8_lossy(bytes));
         let (key, value) = (fetched.key.as_deref().map(text), fetched.value.as_deref().map(text));
         let format = match self {
-            Self::Place => {
-                let key = key.map(|key| format!("{key}: ")).unwrap_or_default();
-                let value = value.unwrap_or_else(|| "null".to_owned());
-                return format!("{topic}-{} @{}  {key}{value}\n", partition.partition.0, record.offset);
-            }
+            Self::Place => return with_place(live, topic, partition, record.offset),
             Self::NoOp => return String::new(),
             Self::Offsets => return committed_offset(live, &fetched).unwrap_or_default(),
             Self::Default(format) => format,
@@ -145,6 +141,16 @@ pub(super) struct ReadFrom<'t> {
     pub(super) partition: TopicPartition,
     /// See [`Formatter::timestamp_type`].
     pub(super) timestamp_type: &'t str,
+}
+
+/// Formats a record as a line with its partition, offset, key and value.
+pub(super) fn with_place(live: &Live, topic: &str, partition: TopicPartition, offset: tribunal::ids::Offset) -> String {
+    let text = |bytes: &[u8]| printable(&String::from_utf8_lossy(bytes));
+    let content = live.fetched(partition, offset).map(|record| {
+        let key = record.key.as_deref().map(|key| format!("{}: ", text(key))).unwrap_or_default();
+        key + &record.value.as_deref().map_or_else(|| "null".to_owned(), text)
+    });
+    format!("{topic}-{} @{offset}  {}\n", partition.partition.0, content.as_deref().unwrap_or("(cannot read the record's batch)"))
 }
 
 /// Escapes all control characters except tabs, so that a record cannot send commands to the terminal.

@@ -7,8 +7,9 @@
 use std::fmt::{self, Write as _};
 
 use tribunal::error::ErrorCode;
-use tribunal::event::{ClientFact, Event, Fact};
+use tribunal::event::{ClientFact, Event, Fact, ShareFact};
 use tribunal::ids::ProcessId;
+use tribunal::live::ShareConsumerText;
 use tribunal::time::Duration;
 
 use super::admin;
@@ -17,7 +18,7 @@ use super::commands::{LineAction, usage_error};
 use super::consume::{ConsumeRequest, consumer};
 use super::error::CommandError;
 use super::faults;
-use super::formatter::{Formatter, ReadFrom};
+use super::formatter::{self, Formatter, ReadFrom};
 use super::options::{AllowedOptions, Options};
 
 /// The time limit for a new member to receive its assignment. The rebalance has to wait for the other members' next heartbeats.
@@ -27,7 +28,7 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
 const MOMENT: Duration = Duration::from_millis(100);
 
 pub(super) const OPTIONS: AllowedOptions =
-    AllowedOptions { valued: "group isolation-level", bare: "from-beginning", ..AllowedOptions::NONE };
+    AllowedOptions { valued: "group isolation-level share-group fails-on", bare: "from-beginning", ..AllowedOptions::NONE };
 
 /// A background consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,13 +37,15 @@ pub(super) struct StayingConsumer {
     process: ProcessId,
     topic: String,
     group: Option<String>,
+    is_share_consumer: bool,
     formatter: Formatter,
 }
 
 impl fmt::Display for StayingConsumer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "consuming {}", self.topic)?;
-        self.group.as_ref().map_or(Ok(()), |group| write!(f, " in group {group}"))
+        let kind = if self.is_share_consumer { "share group" } else { "group" };
+        self.group.as_ref().map_or(Ok(()), |group| write!(f, " in {kind} {group}"))
     }
 }
 
@@ -53,6 +56,13 @@ pub(super) fn read_start(options: &mut Options) -> Result<LineAction, CommandErr
     };
     if words.len() > 2 {
         return Err(usage_error("start"));
+    }
+    let share_group = options.get("share-group").map(str::to_owned);
+    let fails_on = options.get("fails-on").map(str::to_owned);
+    match (&share_group, ["group", "from-beginning", "isolation-level"].into_iter().find(|name| options.has(name))) {
+        (Some(_), Some(name)) => return Err(CommandError::invalid(format!("--{name} cannot be used with --share-group"))),
+        (None, _) if fails_on.is_some() => return Err(CommandError::invalid("--fails-on requires --share-group")),
+        _ => {}
     }
     let level = options.get("isolation-level").map(|level| ("isolation.level".to_owned(), level.to_owned()));
     let request = ConsumeRequest {
@@ -67,7 +77,10 @@ pub(super) fn read_start(options: &mut Options) -> Result<LineAction, CommandErr
             [topic] if cluster.topics.contains(topic) => (None, topic.clone()),
             words => (words.first().cloned(), only_topic(cluster)?),
         };
-        start(cluster, name.as_deref(), &ConsumeRequest { topic, ..request })
+        let Some(group) = share_group else { return start(cluster, name.as_deref(), &ConsumeRequest { topic, ..request }) };
+        let mut consumer = ShareConsumerText::new(&group, &topic);
+        consumer.fails_on = fails_on;
+        start_share_consumer(cluster, name.as_deref(), consumer)
     })
 }
 
@@ -109,10 +122,33 @@ pub(super) fn start(cluster: &mut PromptCluster, name: Option<&str>, request: &C
         cluster.live.run_for(JOIN_TIMEOUT, is_assigned);
     }
     let (topic, group, formatter) = (request.topic.clone(), request.group.clone(), request.formatter.clone());
-    let member = StayingConsumer { name, process, topic, group, formatter };
+    Ok(register(cluster, StayingConsumer { name, process, topic, group, is_share_consumer: false, formatter }))
+}
+
+/// Starts a share consumer and waits until it can receive the records that are produced from then on.
+fn start_share_consumer(
+    cluster: &mut PromptCluster,
+    name: Option<&str>,
+    consumer: ShareConsumerText,
+) -> Result<String, CommandError> {
+    admin::check_group_id(&consumer.group)?;
+    admin::bounds(&mut cluster.live, &consumer.topic)?;
+    let started = cluster.live.start_share_member(name, &consumer);
+    let (name, process) = started.map_err(|mistake| CommandError::from_mistake(ErrorCode::InvalidRequest, &mistake))?;
+    cluster.live.run_for(JOIN_TIMEOUT, |event| match &event.fact {
+        Fact::Share(ShareFact::ShareAssignmentDecided { group, assignment }) => {
+            **group == consumer.group && assignment.members.iter().any(|(_, partitions)| !partitions.is_empty())
+        }
+        _ => false,
+    });
+    let (topic, group) = (consumer.topic, Some(consumer.group));
+    Ok(register(cluster, StayingConsumer { name, process, topic, group, is_share_consumer: true, formatter: Formatter::Place }))
+}
+
+fn register(cluster: &mut PromptCluster, member: StayingConsumer) -> String {
     let text = format!("{}  {} started, {member} until `stop {}`", cluster.live.now(), member.name, member.name);
     cluster.consumers.push(member);
-    Ok(text)
+    text
 }
 
 /// Parses `stop NAME`, which stops a background consumer or a server.
@@ -153,14 +189,15 @@ pub(super) fn follow(cluster: &mut PromptCluster, mut news: Vec<Event>) -> Strin
     news.extend(cluster.live.take_news());
     let mut text = String::new();
     for event in &news {
-        let (Some(member), Fact::Client(fact)) =
-            (cluster.consumers.iter().find(|member| member.process == event.process), &event.fact)
-        else {
-            continue;
-        };
+        let Some(member) = cluster.consumers.iter().find(|member| member.process == event.process) else { continue };
         let (name, topic, formatter) = (member.name.clone(), member.topic.clone(), member.formatter.clone());
-        match fact {
-            ClientFact::PollReturned { poll } => {
+        match &event.fact {
+            Fact::Share(ShareFact::ShareRecordProcessed { partition, offset, delivery_count, .. }) => {
+                let record = formatter::with_place(&cluster.live, &topic, *partition, *offset);
+                let again = if *delivery_count > 1 { format!("  (delivery {delivery_count})") } else { String::new() };
+                writeln!(text, "{name}  {}{again}", record.trim_end_matches('\n')).expect("writing to a `String` cannot fail");
+            }
+            Fact::Client(ClientFact::PollReturned { poll }) => {
                 let from = ReadFrom { topic: &topic, partition: poll.partition, timestamp_type: "CreateTime" };
                 for record in &poll.records {
                     write!(text, "{name}  {}", formatter.format(&mut cluster.live, &from, record))
@@ -201,11 +238,27 @@ mod tests {
     }
 
     #[test]
+    fn the_members_of_a_share_group_take_turns_and_a_bad_record_is_archived() {
+        let mut session = PromptSession::new(1);
+        let start = |name| format!("start consumer {name} --share-group g --fails-on bad");
+        let started = last(&mut session, &["topics create t --replication-factor 3", &start("w1"), &start("w2")]);
+        assert!(started.contains("w2 started, consuming t in share group g"), "{started}");
+        let taken = ["produce t x", "produce t y"].map(|line| session.execute(line).text).join("\n");
+        assert!(["w1  t-0 @", "w2  t-0 @", "@0  x", "@1  y"].iter().all(|part| taken.contains(part)), "{taken}");
+        let failed = ["produce t bad", "wait 5s"].map(|line| session.execute(line).text).join("\n");
+        assert_eq!(failed.matches("fails to process offset 2").count(), 5, "{failed}");
+        assert!(last(&mut session, &["stop w1", "produce t z"]).contains("w2  t-0 @3  z"));
+        assert!(last(&mut session, &["start consumer --group g"]).contains("both a consumer group and a share group"));
+    }
+
+    #[test]
     fn a_wrong_start_says_what_is_missing_and_changes_nothing() {
         let mut session = PromptSession::new(1);
         for (line, answer) in [
             ("start consumer", "no topic exists yet"),
             ("start", "usage"),
+            ("start consumer --share-group g --from-beginning", "cannot be used with --share-group"),
+            ("start consumer --fails-on x", "requires --share-group"),
             ("stop c1", "no background consumers are running"),
             ("topics list &", "only consumers accept &"),
             ("kafka-console-consumer.sh --topic t --max-messages 1 &", "--max-messages"),

@@ -76,7 +76,8 @@ impl TestReport<'_> {
             row("skipped", &problem.detail);
         }
         for ((group, partition), count) in unread.iter().take(NAMED) {
-            row("unread", &format!("group {group} did not commit {} in {partition}", counted(count, "record")));
+            let verb = if self.account.share_groups.iter().any(|share| share.name == *group) { "acknowledge" } else { "commit" };
+            row("unread", &format!("group {group} did not {verb} {} in {partition}", counted(count, "record")));
         }
         for part in self.verdict.not_tested.iter().take(NAMED) {
             row("not tested", part);
@@ -93,7 +94,12 @@ impl TestReport<'_> {
         for problem in self.problems(Allowance::Unused) {
             row("unused", &problem.detail);
         }
-        for (subject, problem) in self.account.cluster_lines().iter().take(NAMED) {
+        let shares = self.account.share_groups.iter().flat_map(|group| {
+            let name = format!("share group {}", tribunal::event::keys::escaped(group.name.as_bytes()));
+            let accepted = format!("{} accepted", counted(group.accepted, "record"));
+            std::iter::once(accepted).chain(group.lines()).map(move |line| (name.clone(), line))
+        });
+        for (subject, problem) in shares.chain(self.account.cluster_lines().into_iter().take(NAMED)) {
             row("cluster", &format!("{subject}: {problem}"));
         }
         if !errors.is_empty() {

@@ -11,6 +11,7 @@ pub fn glossary() -> String {
         ("controller", "The controller"),
         ("raft", "The metadata quorum"),
         ("group", "Consumer groups"),
+        ("share", "Share groups"),
         ("transaction", "Transactions"),
         ("network", "Connections and messages"),
         ("fault", "Injected faults"),

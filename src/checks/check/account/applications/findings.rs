@@ -160,6 +160,7 @@ impl Applications {
         findings.slowest =
             groups.filter_map(|group| Some((group.name, group.lag.iter().map(|lag| lag.longest_wait).max()?))).collect();
         self.judge_groups(names, &mut findings);
+        self.judge_share_groups(names, &mut findings);
         let open = self.transactions.iter().filter(|(_, state)| **state == TransactionState::Ongoing);
         findings.open = open.map(|(id, _)| id.to_string()).collect();
         findings
@@ -177,6 +178,18 @@ impl Applications {
                 self.add_example(names, "unread", Place::new(*partition, *oldest), findings);
                 findings.unread.insert((group.to_string(), names.partition(*partition)), unread.len() as u64);
             }
+        }
+    }
+
+    /// Counts a share group's records as unread if they are neither acknowledged nor archived.
+    fn judge_share_groups(&self, names: &Names, findings: &mut Findings) {
+        let state = &self.checks.state;
+        for ((group, partition), known) in &state.shares.partitions {
+            let Some(ledger) = state.ledger.partition(*partition).filter(|ledger| !ledger.is_deleted) else { continue };
+            let unread: Vec<Offset> = known.unacknowledged(ledger).chain(known.undelivered(ledger)).collect();
+            let Some(oldest) = unread.iter().min() else { continue };
+            self.add_example(names, "unread", Place::new(*partition, *oldest), findings);
+            findings.unread.insert((group.to_string(), names.partition(*partition)), unread.len() as u64);
         }
     }
 

@@ -26,6 +26,7 @@ use crate::check::group::idle_time::IdleTimes;
 use crate::check::list::CheckList;
 use crate::check::promises::Promises;
 use crate::check::quorum::quorum_time::QuorumTime;
+use crate::check::share::ObservedShares;
 use crate::check::shared::comparison::IsrComparison;
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::liveness::Liveness;
@@ -55,6 +56,7 @@ pub(in crate::check) struct SharedState {
     /// The records that producers have sent.
     pub(in crate::check) sends: ClientSends,
     pub(in crate::check) groups: ObservedGroups,
+    pub(in crate::check) shares: ObservedShares,
     pub(in crate::check) idle_times: IdleTimes,
     /// The retention and compaction settings, and the clocks that brokers use to apply them.
     pub(in crate::check) keeping: Keeping,
@@ -156,6 +158,7 @@ impl SharedState {
             Fact::Raft(fact) => self.apply_raft(checks, fact),
             Fact::Group(fact) => self.apply_group(checks, fact),
             Fact::Transaction(fact) => self.coordinated.apply(checks.event.process, fact, &self.ledger),
+            Fact::Share(fact) => self.shares.apply(event, fact, &mut self.counts),
             Fact::Fault(fact) => self.apply_fault(event, fact),
             Fact::World(fact) => self.apply_world(checks, fact),
         }
@@ -215,6 +218,7 @@ fn is_of_a_machine(fact: &Fact) -> bool {
         | Fact::Controller(_)
         | Fact::Raft(_)
         | Fact::Group(_)
+        | Fact::Share(_)
         | Fact::Transaction(_) => true,
         Fact::Network(_) | Fact::Fault(_) | Fact::World(_) => false,
     }

@@ -40,6 +40,7 @@ impl SharedState {
                 self.ledger.forget_roles(process);
                 self.sends.abandon(process);
                 self.end_member(event);
+                self.shares.end_process(process);
                 self.quorum_time.end(event.at, process, &mut self.counts);
             }
             WorldFact::ProcessPaused {} => self.live.pause(process, true),

@@ -26,7 +26,7 @@ impl StoryContext<'_> {
             GroupFact::AssignmentDecided { group, assignment } => {
                 let kind = self.after.group(group).and_then(|group| group.kind);
                 let meaning = match kind {
-                    Some(GroupKind::Consumer) => {
+                    Some(GroupKind::Consumer | GroupKind::Share) => {
                         "This is the coordinator's target assignment. A partition moves to its new owner only after the old owner has \
                          revoked it."
                     }

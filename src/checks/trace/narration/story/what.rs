@@ -37,7 +37,7 @@ pub(super) fn sentences(event: &Event, names: &Names, events: &[Event], before: 
             format!("{} TCP retransmits the message until it arrives or the connection is abandoned.", plain())
         }
         Fact::Group(fact) => ctx.group(fact).unwrap_or_else(plain),
-        Fact::Network(_) | Fact::Fault(_) | Fact::Transaction(_) => plain(),
+        Fact::Network(_) | Fact::Fault(_) | Fact::Transaction(_) | Fact::Share(_) => plain(),
     }
 }
 

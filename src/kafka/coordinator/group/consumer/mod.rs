@@ -17,7 +17,7 @@
 //!
 //! Source: Kafka's `GroupMetadataManager`, `ConsumerGroup` and `CurrentAssignmentBuilder`; KIP-848.
 //!
-//! This module does not model rack awareness, streams groups or share groups.
+//! This module does not model rack awareness or streams groups.
 //!
 //! To follow a request through the code, read `heartbeat`, then `member_update`, and finally `reconcile`, which contains the core
 //! of the protocol.

@@ -5,6 +5,7 @@
 mod cluster;
 mod groups;
 mod records;
+mod shares;
 
 use std::collections::BTreeSet;
 
@@ -47,7 +48,11 @@ pub(super) fn caption(flow: &Flow, events: &[Event], view: &View, index: usize) 
         StepKind::Violation => {
             flow.violations.get(&step.step).map(|(check, why)| format!("The check \"{check}\" is violated: {why}."))
         }
-        _ => narrator.of_records().or_else(|| narrator.of_cluster()).or_else(|| narrator.of_groups()),
+        _ => narrator
+            .of_share_groups()
+            .or_else(|| narrator.of_records())
+            .or_else(|| narrator.of_cluster())
+            .or_else(|| narrator.of_groups()),
     };
     let mut text = text.unwrap_or_else(|| narrator.base());
     if let Some((check, _)) =
@@ -177,7 +182,10 @@ impl CaptionWriter<'_> {
         for (index, (reader, totals)) in self.flow.cast.readers.iter().zip(&history.consumption).enumerate().take(3) {
             let consumed = totals.consumed.total(to) - totals.consumed.total(from);
             let lag = history.total_lag(&self.flow.cast, self.view, index, to);
-            if consumed > 0 || (lag > 0 && totals.consumed.total(to) > 0) {
+            if let Some(group) = history.share_group(reader) {
+                let accepted = group.accepted.total(to) - group.accepted.total(from);
+                text += &format!(" Share group {} accepted {accepted}, and its lag is {lag}.", reader.name);
+            } else if consumed > 0 || (lag > 0 && totals.consumed.total(to) > 0) {
                 let is_explained = reader.group().is_some() && self.flow.cast.readers.len() == 1 && !history.new_commits.is_empty();
                 let from = if is_explained { " from the committed offset" } else { "" };
                 text += &format!(" {} consumed {consumed}, and its lag{from} is {lag}.", self.reader_name(index));
@@ -238,6 +246,10 @@ impl CaptionWriter<'_> {
         let mut text = format!("Result{scope}: {}.", facts.join(", "));
         let compares_groups = self.shows(Layer::Group) && cast.readers.iter().filter(|reader| reader.group().is_some()).count() > 1;
         for (index, (reader, totals)) in cast.readers.iter().zip(&history.consumption).enumerate().take(3) {
+            if let Some(totals) = self.share_totals(reader) {
+                text += &totals;
+                continue;
+            }
             let (repeated, skipped, revoked) =
                 (totals.repeated.total(step), totals.skipped.total(step), self.flow.revoked(index, step));
             let topics = distinct(reader.lanes.iter().filter_map(|lane| cast.lanes.get(*lane)).map(|lane| &lane.topic));

@@ -163,7 +163,11 @@ impl Painter<'_> {
         let kind = if owner.tone == Tone::Bad { CardKind::Down } else { CardKind::Process };
         self.card(at, (if is_below { end - at.0 } else { room - i32::from(layout.is_table && !layout.is_narrow) }, 1), kind);
         owner.process.into_iter().for_each(|process| self.process_target(process, at, room));
-        place.track.into_iter().for_each(|y| self.track(layout, (block, shown), place.reader, y));
+        match place.track {
+            Some(y) if reader.is_share_group => self.share_track(shown, reader, y),
+            Some(y) => self.track(layout, (block, shown), place.reader, y),
+            None => {}
+        }
         // In a table, one arrow leads to the row's first reader.
         let is_first = block.readers.first().is_some_and(|first| first.reader == place.reader);
         if !layout.is_table || is_first {
@@ -202,6 +206,12 @@ impl Painter<'_> {
                 None => PartitionOwner { name: reader.name.clone(), process: None, status: Vec::new(), tone: Tone::Plain },
             };
         };
+        if let Some(shares) = self.flow.history.share_group(reader) {
+            // The arrow can only have one end, so it leads to any member that is running.
+            let process = reader.members.iter().copied().find(|member| self.trouble(*member).is_none());
+            let name = tribunal::event::counted(shares.size.total(self.step), "member");
+            return PartitionOwner { name, process, status: Vec::new(), tone: Tone::Plain };
+        }
         let group = self.view.group(id);
         if reader.members.is_empty() {
             let member = group.and_then(|group| group.target_of(shown.lane.id));

@@ -20,6 +20,12 @@ pub(super) enum Symbol {
     /// The number of times that a record was consumed. The flag says whether the number is followed by a sign.
     Repeated(bool),
     Skipped,
+    /// A record that a member of a share group holds.
+    Held,
+    Released,
+    Accepted,
+    Archived,
+    StartOffset,
     ActiveController,
     Fenced,
 }
@@ -31,6 +37,11 @@ const MEANINGS: &[(Symbol, &str)] = &[
     (Symbol::Repeated(true), "consumed twice"),
     (Symbol::Repeated(false), "consumed twice"),
     (Symbol::Skipped, "skipped"),
+    (Symbol::Held, "held"),
+    (Symbol::Released, "available again"),
+    (Symbol::Archived, "archived"),
+    (Symbol::Accepted, "accepted"),
+    (Symbol::StartOffset, "start offset"),
     (Symbol::Record(RecordState::Duplicate), "duplicate"),
     (Symbol::Record(RecordState::Aborted), "aborted"),
     (Symbol::Record(RecordState::Open), "in an open transaction"),
@@ -65,7 +76,11 @@ impl Symbol {
             }
             Self::Bar(fill) => (Shape::Bar { width: 2, fill }, 2),
             Self::Parentheses => text("( )", Tone::Plain),
-            Self::Read | Self::Processed => text("✓", Tone::Good),
+            Self::Held => text("●", Tone::Client),
+            Self::Released => text("○", Tone::Plain),
+            Self::Archived => text("✗", Tone::Bad),
+            Self::StartOffset => (Shape::Marker(Marker::Position), 1),
+            Self::Read | Self::Processed | Self::Accepted => text("✓", Tone::Good),
             Self::Repeated(has_sign) => text(if has_sign { "2×" } else { "2" }, Tone::Bad),
             Self::Skipped => text("!", Tone::Bad),
             Self::Fenced => text("fenced:", Tone::Bad),
@@ -79,6 +94,7 @@ impl Painter<'_> {
         // One check mark serves both kinds of consumers.
         if self.symbols.contains(&Symbol::Processed) {
             self.symbols.remove(&Symbol::Read);
+            self.symbols.remove(&Symbol::Accepted);
         }
         let shown: Vec<(Symbol, &str)> = MEANINGS.iter().copied().filter(|(symbol, _)| self.symbols.contains(symbol)).collect();
         let (mut x, mut row) = (1, 0);

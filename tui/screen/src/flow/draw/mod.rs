@@ -5,10 +5,11 @@ mod legend;
 mod logs;
 pub(super) mod panels;
 mod servers;
+mod shares;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::event::{ClientFact, Event, Fact, LogFact, event_at};
+use tribunal::event::{ClientFact, Event, Fact, LogFact, ShareFact, event_at};
 use tribunal::ids::{BrokerId, Digest, Offset, ProcessId, Step, TopicPartition};
 use tribunal::trace::View;
 use tribunal::trace::view::ProcessView;
@@ -162,6 +163,10 @@ fn transfers(flow: &Flow, events: &[Event], current: &FlowStep) -> Vec<Transfer>
             }
             Fact::Client(ClientFact::RecordsFetched { partition, from, to, .. }) => {
                 (from.0..to.0).take(CURRENT_MAX).for_each(|offset| add(partition, read, Some(Offset(offset)), None));
+            }
+            Fact::Share(ShareFact::RecordsAcquired { partition, records, .. }) => {
+                let offsets = records.iter().flat_map(|range| range.first.0..=range.last.0);
+                offsets.take(CURRENT_MAX).for_each(|offset| add(partition, read, Some(Offset(offset)), None));
             }
             _ => {}
         }

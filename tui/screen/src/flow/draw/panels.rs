@@ -19,6 +19,7 @@ const SPARKLINE: i32 = 24;
 pub(in crate::flow) fn protocol(group: &GroupView) -> &'static str {
     match group.kind {
         Some(GroupKind::Consumer) => "KIP-848",
+        Some(GroupKind::Share) => "share",
         Some(GroupKind::Classic) if group.assignor.is_empty() => "",
         Some(GroupKind::Classic) if group.assignor.contains("cooperative") => "cooperative",
         Some(GroupKind::Classic) => "eager",
@@ -51,6 +52,10 @@ impl Painter<'_> {
         let name_width = readers().map(|reader| width(&reader.name).min(16)).max().unwrap_or(0);
         for (layer, index, y, rows) in layout.panels.iter().copied() {
             let Some(reader) = self.flow.cast.readers.get(index) else { continue };
+            if layer == Layer::Share {
+                self.share_panel(layout, reader, (y, rows));
+                continue;
+            }
             let word = match layer {
                 Layer::Group if rows == 1 && layout.readers.len() > 1 => "",
                 Layer::Group => "Group ",

@@ -12,7 +12,7 @@ use tribunal::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::View;
 
-use super::{History, Key, RecordSends, Remark, Sending};
+use super::{History, Key, RecordSends, Remark, Sending, ShareHistory};
 use crate::flow::cast::Cast;
 use crate::flow::frame::COLORS;
 
@@ -88,6 +88,7 @@ impl HistoryBuilder<'_> {
                 self.observe_consumer(event, fact);
             }
             Fact::Network(fact) => self.observe_network(event, fact),
+            Fact::Share(fact) => ShareHistory::observe(&mut history.shares, event, fact),
             Fact::Log(LogFact::RecordsAppended { partition, batch }) => self.observe_append(event, *partition, batch),
             Fact::Log(LogFact::LogTruncated { partition, to: end, .. })
             | Fact::Replica(ReplicaFact::BecameLeader { partition, end, .. }) => {
@@ -258,6 +259,7 @@ impl HistoryBuilder<'_> {
                     .into_iter()
                     .for_each(|it| it.revoked.add(event.step, partitions.len() as u64));
             }
+            ClientFact::RecordFailed { .. } => self.set_problem(event.process, event.step, "stuck"),
             ClientFact::PollOverdue { .. } => self.set_problem(event.process, event.step, "too slow"),
             ClientFact::GroupJoined { .. } => self.set_problem(event.process, event.step, ""),
             _ => {}

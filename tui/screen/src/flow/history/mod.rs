@@ -3,18 +3,20 @@
 //! Invariant: every query takes a step and ignores later events, so a frame never reveals what happens next.
 
 mod builder;
+mod shares;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tribunal::event::{ClientFact, DiskFault, Event, Fact, FaultIndex, Names, SentRecord, WorldFact};
+use tribunal::event::{ClientFact, DiskFault, Event, Fact, FaultIndex, GroupId, Names, SentRecord, ShareFact, WorldFact};
 use tribunal::ids::{BrokerSet, Digest, Offset, ProcessId, Step, TopicPartition};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::View;
 
-use super::cast::Cast;
+use super::cast::{Cast, Subscriber};
 pub(super) use builder::{BuilderState, HistoryBuilder};
+pub(super) use shares::{Delivery, ShareHistory, ShareTrack};
 
 /// The number of times at which each reader's lag is sampled.
 const SAMPLES: u64 = 48;
@@ -188,6 +190,7 @@ pub(super) struct History {
     /// The progress of each reader in each partition, by their indexes.
     pub tracks: BTreeMap<(usize, usize), Track>,
     pub consumption: Vec<Consumption>,
+    pub shares: BTreeMap<GroupId, ShareHistory>,
     /// The number of records appended to each topic, by topic name.
     pub written: BTreeMap<String, Changing<u64>>,
     pub configs: BTreeMap<(String, String), Changing<Option<String>>>,
@@ -220,6 +223,7 @@ impl History {
         let is_send = |event: &&Event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }));
         let is_traffic = |event: &&Event| match &event.fact {
             Fact::Client(ClientFact::PollReturned { poll }) => !poll.records.is_empty(),
+            Fact::Share(ShareFact::RecordsSettled { .. }) => true,
             Fact::Client(fact) => {
                 matches!(
                     fact,
@@ -274,6 +278,7 @@ impl History {
         self.sending.values_mut().for_each(|timeline| timeline.forget(step));
         self.written.values_mut().for_each(|timeline| timeline.forget(step));
         self.fetch_times.values_mut().for_each(|timeline| timeline.forget(step));
+        self.shares.values_mut().for_each(|group| group.forget(step));
         for track in self.tracks.values_mut() {
             track.position.forget(step);
             while track.consumed.len() > OFFSETS_KEPT
@@ -286,6 +291,15 @@ impl History {
             [&mut totals.consumed, &mut totals.repeated].into_iter().for_each(|timeline| timeline.forget(step));
             totals.table.values_mut().for_each(|timeline| timeline.forget(step));
         }
+    }
+
+    /// Returns the history of a reader that is a share group.
+    pub fn share_group(&self, reader: &Subscriber) -> Option<&ShareHistory> {
+        self.shares.get(reader.group().filter(|_| reader.is_share_group)?)
+    }
+
+    pub fn share_track(&self, reader: &Subscriber, partition: TopicPartition) -> Option<&ShareTrack> {
+        self.share_group(reader)?.tracks.get(&partition)
     }
 
     pub fn config(&self, topic: &str, key: &str, step: Step) -> Option<&str> {

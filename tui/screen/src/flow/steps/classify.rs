@@ -1,8 +1,8 @@
 //! Decides which kind of step each event belongs to.
 
 use tribunal::event::{
-    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, NetworkFact, ReplicaFact, TransactionCall,
-    TransactionFact, WorldFact,
+    ClientFact, ControllerFact, Event, Fact, FailureAction, FaultFact, GroupFact, LogFact, NetworkFact, ReplicaFact, SettleReason,
+    ShareFact, TransactionCall, TransactionFact, WorldFact,
 };
 use tribunal::ids::{Digest, ProcessId, Step, TopicPartition};
 use tribunal::scenario::Layer;
@@ -17,6 +17,7 @@ impl StepInputs<'_> {
             Fact::Client(fact) => self.client(event, fact)?,
             Fact::Log(fact) => self.log(event, fact)?,
             Fact::Group(fact) => self.group(event, fact)?,
+            Fact::Share(fact) => (share(fact)?, fact.share_partition().map(|(_, partition)| partition)),
             Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, .. }) => (StepKind::HighWatermark, Some(*partition)),
             Fact::Controller(fact) => self.controller(event, fact)?,
             _ => (self.other(event)?, None),
@@ -67,9 +68,9 @@ impl StepInputs<'_> {
             ClientFact::PositionSet { partition, .. } if self.history.remarks.contains_key(&event.step) => {
                 (StepKind::Position, Some(*partition))
             }
-            ClientFact::ReadFailed { partition, .. } | ClientFact::TruncationDetected { partition, .. } => {
-                (StepKind::Error, Some(*partition))
-            }
+            ClientFact::RecordFailed { partition, .. }
+            | ClientFact::ReadFailed { partition, .. }
+            | ClientFact::TruncationDetected { partition, .. } => (StepKind::Error, Some(*partition)),
             ClientFact::SendRefused { .. }
             | ClientFact::PollOverdue { .. }
             | ClientFact::CommitAnswered { code: Some(_), .. }
@@ -173,4 +174,21 @@ impl StepInputs<'_> {
             _ => return None,
         })
     }
+}
+
+fn share(fact: &ShareFact) -> Option<StepKind> {
+    Some(match fact {
+        ShareFact::RecordsAcquired { .. } => StepKind::Acquire,
+        ShareFact::RecordsSettled { why: SettleReason::Gap | SettleReason::Aborted, .. } => return None,
+        ShareFact::RecordsSettled { why: SettleReason::Accepted, .. } => StepKind::Accept,
+        ShareFact::RecordsSettled { batches, .. } if batches.iter().any(|batch| batch.state.is_terminal()) => StepKind::Archive,
+        ShareFact::RecordsSettled { .. } => StepKind::Release,
+        ShareFact::ShareMemberJoined { .. } => StepKind::Join,
+        ShareFact::ShareMemberLeft { .. } => StepKind::Leave,
+        ShareFact::ShareRecordFailed { action: FailureAction::Restart, .. }
+        | ShareFact::ShareAcknowledgmentFailed { .. }
+        | ShareFact::ShareMembershipFailed { .. }
+        | ShareFact::ShareStateTopicUnavailable { .. } => StepKind::Error,
+        _ => return None,
+    })
 }

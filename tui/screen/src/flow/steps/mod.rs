@@ -9,7 +9,7 @@ mod classify;
 
 use std::collections::BTreeMap;
 
-use tribunal::event::{Event, Fact, ReplicaFact, event_at};
+use tribunal::event::{Event, Fact, ReplicaFact, ShareFact, event_at};
 use tribunal::ids::{ProcessId, Step, TopicPartition};
 use tribunal::scenario::Layer;
 use tribunal::time::{Duration, Instant};
@@ -52,7 +52,14 @@ pub enum StepKind {
     Acknowledge,
     Read,
     Process,
+    /// A member of a share group acquires records.
+    Acquire,
+    Accept,
+    /// Records become available to a share group again.
+    Release,
     Commit,
+    /// A share group rejects records, or the records reach the delivery count limit.
+    Archive,
     Retry,
     /// A leader recognizes a retry and does not store it again.
     Deduplicate,
@@ -97,8 +104,10 @@ impl StepKind {
             Self::Revoke | Self::Retention | Self::Compaction | Self::Transaction | Self::Leave => 95,
             Self::Retry | Self::Deduplicate | Self::SendError | Self::Error | Self::Up | Self::Assign | Self::Pause => 90,
             Self::Heal | Self::Isr | Self::Join | Self::Send => 80,
+            Self::Archive => 105,
+            Self::Release => 75,
             Self::Append => 70,
-            Self::Process => 60,
+            Self::Process | Self::Acquire | Self::Accept => 60,
             Self::Read => 54,
             Self::Commit => 50,
             Self::Replicate => 48,
@@ -116,6 +125,7 @@ impl StepKind {
             | Self::HighWatermark
             | Self::Acknowledge
             | Self::Read
+            | Self::Release
             | Self::Commit
             | Self::Error
             | Self::Position => 12,
@@ -170,6 +180,7 @@ impl StepKind {
             Self::Retention | Self::Clock => Layer::Time,
             Self::Compaction => Layer::Keys,
             Self::Transaction => Layer::Transactions,
+            Self::Acquire | Self::Accept | Self::Release | Self::Archive => Layer::Share,
             Self::Summary => Layer::Backlog,
             _ => Layer::Base,
         }
@@ -292,6 +303,8 @@ impl StepInputs<'_> {
             }
             let Some(mut found) = found else { continue };
             found.is_troubled |= faults > 0 && matches!(found.kind, StepKind::Replicate | StepKind::HighWatermark);
+            found.is_troubled |= matches!(&event.fact, Fact::Share(ShareFact::RecordsAcquired { records, .. })
+                if records.iter().any(|range| range.delivery_count > 1));
             if found.kind.is_traffic() && !is_light && !is_violation {
                 // Under load, only the first record with each kind of remark gets a step.
                 match found.class().1.filter(|remark| !remarks.contains(remark)) {

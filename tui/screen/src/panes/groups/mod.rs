@@ -285,13 +285,14 @@ fn kind_words(kind: GroupKind) -> &'static str {
     match kind {
         GroupKind::Classic => "classic",
         GroupKind::Consumer => "consumer",
+        GroupKind::Share => "share",
     }
 }
 
 fn epoch_words(kind: Option<GroupKind>) -> &'static str {
     match kind {
         Some(GroupKind::Classic) => "generation",
-        Some(GroupKind::Consumer) | None => "epoch",
+        Some(GroupKind::Consumer | GroupKind::Share) | None => "epoch",
     }
 }
 

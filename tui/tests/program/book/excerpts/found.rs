@@ -225,4 +225,18 @@ pub const FOUND: &[Excerpt] = &[
             line("converges violated at"),
         ],
     ),
+    excerpt(
+        "found-stale-share-write.txt",
+        "run found/stale-share-write --all",
+        &[
+            line("fault: 19s pause b3"),
+            line("processes offset 1 of jobs-0"),
+            line("marks offset 0 as acknowledged"),
+            line("marks offset 2 as acknowledged"),
+            line("applies a delayed write"),
+            line("marks offset 1 as acknowledged"),
+            line("fault: 35s shut down b2"),
+            ("b1   · starts serving jobs-0", "locks offset 0"),
+        ],
+    ),
 ];

@@ -20,6 +20,19 @@ pub const USES: &[Excerpt] = &[
             line("PASSED: two-groups"),
         ],
     ),
+    // Share groups
+    excerpt(
+        "share-release.txt",
+        "run 22-share-groups --all",
+        &[
+            line("locks offset 2 (delivery 1)"),
+            line("fails to process offset 2"),
+            line("fails to process offset 2"),
+            line("marks offset 2 as available"),
+            line("locks offset 2 (delivery 5)"),
+            line("marks offset 2 as archived"),
+        ],
+    ),
     // Outdated Kafka advice
     excerpt("now-28.txt", "run book/scenarios/old-defaults.toml", &[("is partitioned from", "--set producer.p1.acks=all")]),
     excerpt(

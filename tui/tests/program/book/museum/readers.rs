@@ -200,4 +200,25 @@ pub(super) const READERS: &[Exhibit] = &[
             ("fails to authenticate", "resends"),
         ],
     ),
+    exhibit(
+        "q1",
+        "share-exhausted",
+        &[
+            line("locks offsets 0 to 7 (delivery 1)"),
+            line("fails to process"),
+            line("(delivery 5) of jobs-0"),
+            line("starts archiving"),
+        ],
+    ),
+    exhibit(
+        "q2",
+        "share-deliveries",
+        &[
+            line("locks offsets 0 to 7"),
+            line("fault: 4s"),
+            line("processes offset 7"),
+            line("fails to acknowledge"),
+            line("locks offsets 0 to 7"),
+        ],
+    ),
 ];

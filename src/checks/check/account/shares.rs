@@ -1,0 +1,80 @@
+//! The client summary for share groups.
+
+use std::collections::BTreeMap;
+
+use crate::check::shared::ranges::Ranges;
+use crate::check::shared::state::SharedState;
+use tribunal_model::event::counted;
+use tribunal_model::ids::Offset;
+
+/// What a share group did with its records. Each number counts distinct records.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ShareGroupAccount {
+    pub name: String,
+    pub accepted: u64,
+    pub rejected: u64,
+    /// The number of records that were archived because they reached the delivery count limit.
+    pub exhausted: u64,
+    /// The number of records that were deleted from the log before the group had acknowledged or archived them.
+    pub deleted: u64,
+    /// The number of records that were delivered again although their previous holder had not released them. An application may
+    /// have processed these records twice.
+    pub redelivered: u64,
+    /// The number of records that the simulated applications processed more than once.
+    pub processed_twice: u64,
+    /// The number of records that were delivered but are neither acknowledged nor archived.
+    pub unacknowledged: u64,
+    /// The number of records at or above the start offset that were never delivered.
+    pub undelivered: u64,
+}
+
+impl ShareGroupAccount {
+    /// Returns one line for each problem.
+    #[must_use]
+    pub fn lines(&self) -> Vec<String> {
+        let repeated = match self.processed_twice {
+            0 => (self.redelivered, "delivered again without a release, and possibly processed twice"),
+            count => (count, "processed more than once"),
+        };
+        let problems = [
+            repeated,
+            (self.exhausted, "archived at the delivery count limit"),
+            (self.deleted, "deleted from the log without an acknowledgment"),
+            (self.rejected, "rejected"),
+            (self.unacknowledged, "delivered but never acknowledged"),
+            (self.undelivered, "never delivered"),
+        ];
+        problems
+            .into_iter()
+            .filter(|(count, _)| *count > 0)
+            .map(|(count, what)| format!("{} {what}", counted(count, "record")))
+            .collect()
+    }
+}
+
+pub(super) fn report(state: &SharedState) -> Vec<ShareGroupAccount> {
+    let mut groups: BTreeMap<&str, ShareGroupAccount> = BTreeMap::new();
+    for ((group, partition), known) in &state.shares.partitions {
+        let Some(ledger) = state.ledger.partition(*partition).filter(|_| known.start.is_some()) else { continue };
+        let account = groups.entry(group).or_insert_with(|| ShareGroupAccount { name: group.to_string(), ..Default::default() });
+        // Transaction markers are delivered too, but they are not records.
+        let is_record = |offset: &Offset| !ledger.transactions.is_hidden(*offset);
+        let records = |offsets: &Ranges| offsets.iter().filter(is_record).count() as u64;
+        let outcomes = &known.outcomes;
+        account.accepted += outcomes.accepted.iter().count() as u64;
+        account.rejected += outcomes.rejected.iter().count() as u64;
+        account.exhausted += records(&outcomes.exhausted);
+        // A member can still acknowledge a record through a former leader.
+        let is_open =
+            |offset: &Offset| ![&outcomes.accepted, &outcomes.rejected, &outcomes.exhausted].iter().any(|it| it.contains(*offset));
+        account.deleted += outcomes.deleted.iter().filter(is_record).filter(is_open).count() as u64;
+        account.redelivered += records(&outcomes.repeated);
+        account.processed_twice += records(&outcomes.processed_again);
+        if !ledger.is_deleted {
+            account.unacknowledged += known.unacknowledged(ledger).count() as u64;
+            account.undelivered += known.undelivered(ledger).count() as u64;
+        }
+    }
+    groups.into_values().collect()
+}

@@ -1,0 +1,132 @@
+//! `share-completes`: a share group with a running consumer ends up acknowledging or archiving every record.
+//!
+//! A share partition is *stalled* if it has a record that is neither acknowledged nor archived, and if for half of `heal-time` no
+//! record has been acquired, no state has changed and no application of the group has worked. A group that is only slow is not
+//! stalled, and neither is a group that is waiting for a lock to expire.
+//!
+//! The check fails if a share partition is stalled at the end of a quiet period in which the cluster converged (see `converges`).
+//! The check is not exercised unless a share partition had finished all of its records by the end of the run. Only the
+//! share consumers of a scenario count, because the state of an external application is unknown.
+
+use super::super::change::ObservedChange;
+use super::super::finding::{CheckContext, ClaimPromise, Finding};
+use super::super::list::{Check, RunEnd, Shared};
+use super::super::shared::ledger::PartitionLedger;
+use super::super::{CheckResult, Claim, Place, ViolationKind};
+use super::{ObservedSharePartition, Subscriber};
+use tribunal_model::event::{Fact, NetworkFact, SHARE_STATE_TOPIC, ShareFact, WorldFact};
+use tribunal_model::ids::{Offset, ProcessId};
+use tribunal_model::time::{Duration, Instant};
+
+#[derive(Clone, Debug, Default)]
+pub(in super::super) struct ShareCompletes {
+    finding: Finding,
+    /// The time at which the last lock expires.
+    locked_until: Instant,
+    /// Whether an ACL denied a request, which can stop a consumer for good.
+    has_denials: bool,
+}
+
+/// Returns the first readable record that is neither acknowledged nor archived.
+fn first_open(known: Option<&ObservedSharePartition>, ledger: &PartitionLedger) -> Option<Offset> {
+    let start = known.and_then(|known| known.start).unwrap_or_default();
+    (start.0..ledger.committed_end().0).map(Offset).find(|offset| ledger.is_readable(*offset))
+}
+
+/// Returns the partitions of a consumer's topics, each with the group's state.
+fn subscribed<'a>(
+    subscriber: &'a Subscriber,
+    shared: Shared<'a>,
+) -> impl Iterator<Item = (&'a PartitionLedger, Option<&'a ObservedSharePartition>)> {
+    let is_subscribed = |ledger: &&PartitionLedger| {
+        !ledger.is_deleted && subscriber.topics.iter().any(|topic| *topic == shared.names.topic(ledger.partition.topic))
+    };
+    shared
+        .ledger
+        .data_partitions()
+        .filter(is_subscribed)
+        .map(|ledger| (ledger, shared.shares.partition(&subscriber.group, ledger.partition)))
+}
+
+impl ShareCompletes {
+    fn find_stall(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
+        let is_recent = |at: Instant| ctx.event.at.since(at) < Duration(shared.promises.heal_time.0 / 2);
+        let is_down = |ledger: &PartitionLedger| {
+            ledger.facts.iter().flat_map(|facts| &facts.replicas).any(|broker| !shared.live.is_live(ProcessId::Broker(*broker)))
+        };
+        // While a broker is down, a partition or a coordinator may have no leader or too few in-sync replicas.
+        if is_recent(self.locked_until) || shared.ledger.data_partitions().any(is_down) {
+            return;
+        }
+        let running = || shared.shares.subscribers.values();
+        for subscriber in running() {
+            if running().any(|other| other.group == subscriber.group && (other.unprocessed > 0 || is_recent(other.worked_at))) {
+                continue;
+            }
+            for (ledger, known) in
+                subscribed(subscriber, shared).filter(|(_, known)| known.is_none_or(|it| !is_recent(it.changed_at)))
+            {
+                let Some(offset) = first_open(known, ledger) else { continue };
+                let cause = shared.shares.too_small.map(|(factor, _)| {
+                    format!(
+                        ", because {SHARE_STATE_TOPIC} needs {factor} brokers (share.coordinator.state.topic.replication.factor)"
+                    )
+                });
+                let (record, cause) = (ctx.names.place(ledger.partition, offset), cause.unwrap_or_default());
+                let detail = format!("share group {} stopped making progress at {record}{cause}", subscriber.group);
+                self.finding.violate(ctx, ViolationKind("stalled"), Some(Place::new(ledger.partition, offset)), detail);
+            }
+        }
+    }
+
+    fn count_finished(&mut self, shared: Shared<'_>) {
+        for ((_, partition), known) in
+            shared.shares.partitions.iter().filter(|(_, known)| known.outcomes.delivered.first().is_some())
+        {
+            let is_finished = shared.ledger.partition(*partition).is_some_and(|ledger| first_open(Some(known), ledger).is_none());
+            self.finding.judge_cases(u64::from(is_finished));
+        }
+    }
+}
+
+impl Check for ShareCompletes {
+    const CLAIM: Claim = Claim {
+        name: "share-completes",
+        sentence: "A share group with a running consumer ends up acknowledging or archiving every record.",
+        needs: "share partitions finished",
+        unexercised: "no share group finished all records of a partition",
+        advisory: false,
+    };
+
+    fn observes(fact: &Fact) -> bool {
+        matches!(
+            fact,
+            Fact::Share(ShareFact::RecordsAcquired { .. } | ShareFact::LocksRenewed { .. })
+                | Fact::Network(NetworkFact::AccessDenied { .. })
+                | Fact::World(WorldFact::RunEnded { .. })
+        )
+    }
+
+    fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
+        match &ctx.event.fact {
+            Fact::Share(ShareFact::RecordsAcquired { lock, .. } | ShareFact::LocksRenewed { lock, .. }) => {
+                self.locked_until = self.locked_until.max(ctx.event.at.plus(*lock));
+            }
+            Fact::Network(_) => self.has_denials = true,
+            _ => self.count_finished(shared),
+        }
+    }
+
+    #[inline(always)]
+    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+        if matches!(change, ObservedChange::QuietTimeEnded { unsettled: None, .. }) && !shared.shares.subscribers.is_empty() {
+            self.find_stall(ctx, shared);
+        }
+    }
+
+    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
+        let why = if end.promises.never_healed { "a fault never ends" } else { "authorization failed" };
+        let is_made = !(end.promises.never_healed || self.has_denials) || !self.finding.is_violated();
+        self.finding.result(&Self::CLAIM, if is_made { super::state_is_kept(end) } else { ClaimPromise::when(false, why) }, end)
+    }
+}

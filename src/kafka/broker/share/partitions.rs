@@ -1,0 +1,278 @@
+//! Loads the share partitions that this broker leads, changes their windows, and writes the changes to the share coordinator.
+//!
+//! Invariant: every change to a window is reported as an event, and is followed by an update of the partition's lock timer.
+//!
+//! Source: Kafka's `SharePartitionManager` and `SharePartition`.
+
+use std::sync::Arc;
+
+use super::super::core::BrokerCore;
+use super::Shares;
+use super::persister::{JobOwner, Persister};
+use super::window::{Lock, Settled, Window};
+use tribunal_model::config::AutoOffsetReset;
+use tribunal_model::context::Context;
+use tribunal_model::error::ErrorCode;
+use tribunal_model::event::{MemberId, SettleReason, ShareFact};
+use tribunal_model::ids::{LeaderEpoch, Offset};
+use tribunal_model::protocol::{
+    AcknowledgmentBatch, OffsetSpec, ReadShareGroupStateRequest, RecordState, Response, SharePartitionKey, ShareState, StateBatch,
+    WriteShareGroupStateRequest,
+};
+use tribunal_model::sorted::SortedMap;
+use tribunal_model::time::{Instant, Timers};
+
+/// A share partition whose state has been loaded.
+#[derive(Clone, Debug)]
+pub(super) struct SharePartition {
+    pub(super) window: Window,
+    /// The leader epoch in which the state was loaded.
+    leader_epoch: LeaderEpoch,
+    state_epoch: i32,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct SharePartitions {
+    pub(super) loaded: SortedMap<SharePartitionKey, SharePartition>,
+    /// The ID and the leader epoch of each load that is in progress.
+    loading: SortedMap<SharePartitionKey, (u64, LeaderEpoch)>,
+    /// The earliest lock expiry of each share partition.
+    locks: Timers<SharePartitionKey>,
+    /// The latest ID of a load or a write.
+    last_id: u64,
+}
+
+impl SharePartitions {
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
+        self.locks.next_deadline()
+    }
+
+    fn next_id(&mut self) -> u64 {
+        self.last_id += 1;
+        self.last_id
+    }
+
+    /// Starts loading a share partition, unless it is already loading.
+    pub(super) fn load(&mut self, key: &SharePartitionKey, leader_epoch: LeaderEpoch, persister: &mut Persister) {
+        if !self.loading.contains_key(key) {
+            let id = self.next_id();
+            self.loading.insert(key.clone(), (id, leader_epoch));
+            persister
+                .start(vec![ReadShareGroupStateRequest { key: key.clone(), leader_epoch }.into()], JobOwner::Load(key.clone(), id));
+        }
+    }
+
+    pub(super) fn unload(&mut self, is_selected: impl Fn(&SharePartitionKey) -> bool, cx: &mut Context<'_>) {
+        self.loading.retain(|key, _| !is_selected(key));
+        for key in self.loaded.keys().filter(|key| is_selected(key)).cloned().collect::<Vec<_>>() {
+            self.loaded.remove(&key);
+            cx.emit(ShareFact::SharePartitionUnloaded { group: key.group.clone(), partition: key.partition });
+            self.locks.cancel(key);
+        }
+    }
+
+    /// Sets the lock timer of a share partition after its window has changed.
+    pub(super) fn update_timer(&mut self, key: &SharePartitionKey, cx: &Context<'_>) {
+        match self.loaded.get(key).and_then(|partition| partition.window.next_expiry()) {
+            Some(at) if self.locks.due(key) == Some(at) => {}
+            Some(at) => self.locks.set(key.clone(), at, cx.trail()),
+            None => self.locks.cancel(key.clone()),
+        }
+    }
+}
+
+impl SharePartition {
+    /// Advances the start offset past the records at the front of the window that are acknowledged or archived.
+    pub(super) fn advance_start(&mut self, key: &SharePartitionKey, cx: &mut Context<'_>) {
+        self.move_start(key, self.window.first_open(), false, cx);
+    }
+
+    pub(super) fn move_start(&mut self, key: &SharePartitionKey, offset: Offset, is_log_start: bool, cx: &mut Context<'_>) {
+        if offset > self.window.start {
+            self.window.advance_to(offset);
+            cx.emit(ShareFact::ShareStartOffsetAdvanced {
+                group: key.group.clone(),
+                partition: key.partition,
+                offset,
+                is_log_start,
+            });
+        }
+    }
+
+    /// Starts a write. The write carries the start offset from before the change, so the stored start offset lags by one write.
+    fn write(&self, key: &SharePartitionKey, batches: Vec<StateBatch>, write: u64, call: Option<u64>, persister: &mut Persister) {
+        let update = ShareState {
+            state_epoch: self.state_epoch,
+            leader_epoch: self.leader_epoch,
+            start: Some(self.window.start),
+            delivery_complete: self.window.delivery_complete(),
+            batches,
+        };
+        let request = WriteShareGroupStateRequest { key: key.clone(), update };
+        persister.start(vec![request.into()], JobOwner::Write { key: key.clone(), write, call });
+    }
+}
+
+/// Emits one event for each combination of member and reason.
+pub(super) fn emit_settled(key: &SharePartitionKey, settled: Vec<Settled>, cx: &mut Context<'_>) {
+    let mut grouped: SortedMap<_, Vec<StateBatch>> = SortedMap::new();
+    for Settled { member, why, batch } in settled {
+        grouped.entry((member, why)).or_default().push(batch);
+    }
+    for ((member, why), batches) in grouped {
+        let (group, partition) = (key.group.clone(), key.partition);
+        cx.emit(ShareFact::RecordsSettled { group, partition, member, why, batches: Arc::new(batches) });
+    }
+}
+
+/// Emits one event for each reason for which a write archives records.
+fn emit_archiving(key: &SharePartitionKey, pending: &[(SettleReason, StateBatch)], cx: &mut Context<'_>) {
+    let mut grouped: SortedMap<_, Vec<StateBatch>> = SortedMap::new();
+    for (why, batch) in pending.iter().filter(|(why, batch)| batch.state == RecordState::Archived && *why != SettleReason::Gap) {
+        grouped.entry(*why).or_default().push(*batch);
+    }
+    for (why, batches) in grouped {
+        cx.emit(ShareFact::ArchivingStarted {
+            group: key.group.clone(),
+            partition: key.partition,
+            why,
+            batches: Arc::new(batches),
+        });
+    }
+}
+
+impl Shares {
+    pub(super) fn finish_load(
+        &mut self,
+        key: &SharePartitionKey,
+        id: u64,
+        mut responses: Vec<Response>,
+        core: &BrokerCore,
+        cx: &mut Context<'_>,
+    ) {
+        // The broker may have lost the leadership, and may even have started another load, since it sent the request.
+        let Some((_, leader_epoch)) = self.partitions.loading.get(key).copied().filter(|(current, _)| *current == id) else {
+            return;
+        };
+        self.partitions.loading.remove(key);
+        let Some(Response::ReadShareGroupState(response)) = responses.pop() else { unreachable!("a load sends one read request") };
+        let loaded = response.result.map_err(client_error).and_then(|state| {
+            let start = state.start.map_or_else(|| reset_offset(key, core, cx), Ok)?;
+            Ok((start, *state))
+        });
+        let (start, ShareState { state_epoch, batches, .. }) = match loaded {
+            Ok(loaded) => loaded,
+            Err(code) => return self.calls.values_mut().for_each(|call| call.fail_fetch(key, code, core)),
+        };
+        let mut partition = SharePartition { window: Window::load(start, &batches), leader_epoch, state_epoch };
+        let (group, batches) = (key.group.clone(), Arc::new(batches));
+        cx.emit(ShareFact::SharePartitionLoaded { group, partition: key.partition, epoch: leader_epoch, start, batches });
+        partition.advance_start(key, cx);
+        self.partitions.loaded.insert(key.clone(), partition);
+    }
+
+    /// Applies a member's acknowledgments. Returns whether the client request `call` must wait for a write.
+    pub(super) fn acknowledge(
+        &mut self,
+        key: &SharePartitionKey,
+        (call, member): (u64, &MemberId),
+        batches: &[AcknowledgmentBatch],
+        core: &BrokerCore,
+        cx: &mut Context<'_>,
+    ) -> Result<bool, ErrorCode> {
+        let (write, config) = (self.partitions.next_id(), core.share_config(&key.group));
+        // Kafka returns this error even if the partition exists, for example on a new leader that has not served a fetch yet.
+        let partition = self.partitions.loaded.get_mut(key).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        let lock = Lock { member: member.clone(), until: cx.mono().plus(config.lock_duration) };
+        let mut window = partition.window.clone();
+        let renewed = window.acknowledge(&lock, batches, write, &config)?;
+        partition.window = window;
+        for (first, last) in renewed {
+            let (group, member, lock) = (key.group.clone(), member.clone(), config.lock_duration);
+            cx.emit(ShareFact::LocksRenewed { group, partition: key.partition, member, first, last, lock });
+        }
+        Ok(self.write_pending(key, write, Some(call), cx))
+    }
+
+    pub(super) fn release_all(&mut self, key: &SharePartitionKey, member: &MemberId, core: &BrokerCore, cx: &mut Context<'_>) {
+        let write = self.partitions.next_id();
+        if let Some(partition) = self.partitions.loaded.get_mut(key) {
+            partition.window.release_all(member, write, &core.share_config(&key.group));
+            self.write_pending(key, write, None, cx);
+        }
+    }
+
+    /// Stores the pending states of a write. Returns `false` if there are none.
+    fn write_pending(&mut self, key: &SharePartitionKey, write: u64, call: Option<u64>, cx: &mut Context<'_>) -> bool {
+        self.partitions.update_timer(key, cx);
+        let Some(partition) = self.partitions.loaded.get(key) else { return false };
+        let pending = partition.window.pending(write);
+        if pending.is_empty() {
+            return false;
+        }
+        emit_archiving(key, &pending, cx);
+        partition.write(key, pending.into_iter().map(|(_, batch)| batch).collect(), write, call, &mut self.persister);
+        true
+    }
+
+    pub(super) fn expire_locks(&mut self, core: &BrokerCore, cx: &mut Context<'_>) {
+        while let Some((key, trail)) = self.partitions.locks.pop_due(cx.mono()) {
+            cx.resume(trail);
+            let write = self.partitions.next_id();
+            let Some(partition) = self.partitions.loaded.get_mut(&key) else { continue };
+            let expired = partition.window.expire(cx.mono(), &core.share_config(&key.group));
+            if !expired.is_empty() {
+                partition.write(&key, expired.iter().map(|settled| settled.batch).collect(), write, None, &mut self.persister);
+                emit_settled(&key, expired, cx);
+            }
+            self.partitions.update_timer(&key, cx);
+        }
+    }
+
+    pub(super) fn finish_write(
+        &mut self,
+        key: &SharePartitionKey,
+        (write, call): (u64, Option<u64>),
+        responses: &[Response],
+        core: &BrokerCore,
+        cx: &mut Context<'_>,
+    ) {
+        let error = responses.iter().find_map(|response| response.facts().error).map(client_error);
+        if let Some(partition) = self.partitions.loaded.get_mut(key) {
+            match error {
+                None => emit_settled(key, partition.window.commit(write), cx),
+                Some(_) => partition.window.roll_back(write),
+            }
+            partition.advance_start(key, cx);
+            self.partitions.update_timer(key, cx);
+        }
+        // A newer leader or a reset has replaced the state that this broker holds.
+        if error == Some(ErrorCode::NotLeaderOrFollower) {
+            self.partitions.unload(|other| other == key, cx);
+        }
+        if let Some(call) = call.and_then(|call| self.calls.get_mut(&call)) {
+            call.finish_write(key.partition, error, core, cx);
+        }
+    }
+}
+
+/// Applies `share.auto.offset.reset`. The result is not stored until the first write, so a group that has not acknowledged a record
+/// applies the policy again after a failover.
+fn reset_offset(key: &SharePartitionKey, core: &BrokerCore, cx: &mut Context<'_>) -> Result<Offset, ErrorCode> {
+    let replica = core.partitions.get(key.partition).ok_or(ErrorCode::NotLeaderOrFollower)?;
+    let spec = match core.share_config(&key.group).auto_offset_reset {
+        AutoOffsetReset::Earliest => OffsetSpec::Earliest,
+        AutoOffsetReset::Latest | AutoOffsetReset::None => OffsetSpec::Latest,
+        AutoOffsetReset::ByDuration(age) => OffsetSpec::Timestamp(cx.wall().minus(age)),
+    };
+    replica.list_offset(None, spec, cx)?.offset.ok_or(ErrorCode::OffsetNotAvailable)
+}
+
+/// Translates an error from the share coordinator into the error that a member receives (`SharePartition.fetchPersisterError`).
+fn client_error(code: ErrorCode) -> ErrorCode {
+    match code {
+        ErrorCode::CoordinatorNotAvailable => code,
+        ErrorCode::FencedLeaderEpoch | ErrorCode::FencedStateEpoch => ErrorCode::NotLeaderOrFollower,
+        _ => ErrorCode::UnknownServerError,
+    }
+}

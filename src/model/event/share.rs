@@ -1,0 +1,219 @@
+//! Share group events (KIP-932), which cover membership, the delivery state of records, and the storage of that state.
+
+use std::sync::Arc;
+
+use super::canonical::tagged_enum;
+use super::facts::facts;
+use super::group::shares_text;
+use super::text::{counted, optional};
+use super::{AssignmentFacts, GroupId, LeaveReason, MemberFacts, MemberId};
+use crate::error::ErrorCode;
+use crate::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
+use crate::protocol::{AcquiredRecords, StateBatch};
+use crate::time::Duration;
+
+/// The internal topic in which share coordinators store the state of share partitions.
+pub const SHARE_STATE_TOPIC: &str = "__share_group_state";
+
+/// The number of offset ranges that an event's text lists.
+const RANGES_LISTED: usize = 6;
+
+facts! {
+    /// Share groups, the delivery state of their records, and the share coordinator.
+    "share" ShareFact |event, ctx| {
+        /// A broker loaded a `__share_group_state` partition and became the share coordinator for the share partitions in it.
+        [1000] ShareCoordinatorLoaded { partition: TopicPartition, epoch: LeaderEpoch, share_partitions: u32 }
+            Change "becomes the share coordinator for {partition} ({share_partitions})"
+            (share_partitions = counted(*share_partitions, "share partition"))
+        /// A broker lost the leadership of a `__share_group_state` partition and unloaded its state.
+        [1001] ShareCoordinatorUnloaded { partition: TopicPartition }
+            Change "is no longer the share coordinator for {partition}"
+        /// A broker cannot create `__share_group_state`, because too few brokers are available. Share groups receive no records
+        /// until the topic exists.
+        [1002] ShareStateTopicUnavailable { replication_factor: u32, brokers: u32 }
+            Refused "cannot create __share_group_state with {brokers}, because share.coordinator.state.topic.replication.factor is {replication_factor}"
+            (brokers = counted(*brokers, "broker"))
+        /// A member joined a share group.
+        [1003] ShareMemberJoined { group: GroupId, member: Arc<MemberFacts> }
+            Received "adds {member} to share group {group}" (member = Arc::clone(&member.member))
+        /// The group coordinator removed a member from a share group.
+        [1004] ShareMemberLeft { group: GroupId, member: MemberId, why: LeaveReason }
+            Lost "removes {member} from share group {group}: {why}"
+        /// The group coordinator computed a new assignment for a share group. Several members can be assigned the same partition.
+        [1005] ShareAssignmentDecided { group: GroupId, assignment: Arc<AssignmentFacts> }
+            Change "sets assignment {epoch} of share group {group}: {shares}"
+            (epoch = assignment.epoch, shares = shares_text(assignment, ctx))
+        /// The share coordinator created or reset the state of a share partition.
+        [1006] ShareStateInitialized { group: GroupId, partition: TopicPartition, start: Option<Offset> }
+            Change "initializes the state of share group {group} for {partition}{start}"
+            (start = optional(start.as_ref(), |start| format!(" at offset {start}")))
+        /// A change to the state of a share partition was committed to `__share_group_state`.
+        [1007] ShareStateStored { group: GroupId, partition: TopicPartition, start: Offset, batches: Arc<Vec<StateBatch>> }
+            Change "stores the state of share group {group} for {partition}: {batches}" (batches = states_text(batches))
+            beat(false)
+        /// The share coordinator deleted the state of a share partition.
+        [1008] ShareStateDeleted { group: GroupId, partition: TopicPartition }
+            Cut "deletes the state of share group {group} for {partition}"
+        /// A partition leader loaded the state of a share partition. Locks are not stored, so no member holds a record.
+        [1009] SharePartitionLoaded { group: GroupId, partition: TopicPartition, epoch: LeaderEpoch, start: Offset, batches: Arc<Vec<StateBatch>> }
+            Change "starts serving {partition} to share group {group} from offset {start}"
+        /// A broker discarded the in-memory state of a share partition, including all locks.
+        [1010] SharePartitionUnloaded { group: GroupId, partition: TopicPartition }
+            Change "stops serving {partition} to share group {group}"
+        /// A partition leader locked records for a member of a share group, which runs in the process `client`.
+        [1011] RecordsAcquired { group: GroupId, partition: TopicPartition, member: MemberId, client: ProcessId, records: Arc<Vec<AcquiredRecords>>, lock: Duration }
+            Sent "locks {records} of {partition} for {member}" (records = acquired_text(records))
+        /// A partition leader changed the delivery state of records. `member` is the member that held the records, if any. An
+        /// acknowledgment takes effect only after the share coordinator has stored it.
+        [1012] RecordsSettled { group: GroupId, partition: TopicPartition, member: MemberId, why: SettleReason, batches: Arc<Vec<StateBatch>> }
+            Change "marks {batches} in {partition} for share group {group}: {why}{limit}"
+            (batches = states_text(batches), limit = limit_text(*why, batches))
+        /// A member extended its lock on records by `lock`.
+        [1013] LocksRenewed { group: GroupId, partition: TopicPartition, member: MemberId, first: Offset, last: Offset, lock: Duration }
+            Change "renews the lock of {member} on {offsets} of {partition}" (offsets = range_text(*first, *last))
+        /// A partition leader rejected a member's acknowledgments or could not store them.
+        [1014] AcknowledgmentRefused { group: GroupId, partition: TopicPartition, member: MemberId, code: ErrorCode }
+            Refused "rejects acknowledgments from {member} for {partition}: {code}"
+        /// The start offset of a share partition advanced. If `is_log_start` is set, the earlier records were deleted from the log.
+        /// Otherwise, they are all acknowledged or archived.
+        [1015] ShareStartOffsetAdvanced { group: GroupId, partition: TopicPartition, offset: Offset, is_log_start: bool }
+            Change "advances the start offset of share group {group} in {partition} to {offset}{why}"
+            (why = if *is_log_start { ", because the earlier records were deleted" } else { "" })
+            beat(*is_log_start)
+        /// A share consumer subscribed to topics.
+        [1016] ShareSubscribed { group: GroupId, topics: Arc<Vec<String>> }
+            Change "subscribes to {topics} as a member of share group {group}" (topics = topics.join(", "))
+        /// A share consumer's poll returned records, and its application started to process them.
+        [1017] ShareRecordsPolled { group: GroupId, records: u32 }
+            Received "polls {records}" (records = counted(*records, "record"))
+            beat(false)
+        /// The application of a share consumer finished processing a record. The record is not acknowledged yet.
+        [1018] ShareRecordProcessed { group: GroupId, partition: TopicPartition, offset: Offset, delivery_count: u16 }
+            Change "processes offset {offset} of {partition} (delivery {delivery_count})"
+        /// The application of a share consumer could not process a record.
+        [1019] ShareRecordFailed { group: GroupId, partition: TopicPartition, offset: Offset, delivery_count: u16, action: FailureAction }
+            Refused "fails to process offset {offset} of {partition} (delivery {delivery_count}) and {action}"
+        /// A share consumer learned that its acknowledgments were not applied, or may not have been applied.
+        [1020] ShareAcknowledgmentFailed { group: GroupId, partition: TopicPartition, code: ErrorCode }
+            Lost "fails to acknowledge records of {partition}: {code}"
+        /// A share consumer received an error that prevents it from being a member of its group.
+        [1021] ShareMembershipFailed { group: GroupId, code: ErrorCode }
+            Refused "is rejected by the coordinator of share group {group}: {code}"
+        /// A partition leader sent a write that archives records. The write can succeed without a later `RecordsSettled` event,
+        /// because the leader may crash or unload the share partition before the response arrives.
+        [1022] ArchivingStarted { group: GroupId, partition: TopicPartition, why: SettleReason, batches: Arc<Vec<StateBatch>> }
+            Cut "starts archiving {offsets} of {partition} for share group {group}: {why}{limit}"
+            (offsets = listed(batches, |batch| range_text(batch.first, batch.last)), limit = limit_text(*why, batches))
+        /// The share coordinator appended a delayed write whose start offset is below the stored one. The coordinator has already
+        /// discarded the state of the records in between, so the next partition leader delivers them again.
+        [1023] ShareStartOffsetMovedBack { group: GroupId, partition: TopicPartition, from: Offset, to: Offset }
+            Lost "applies a delayed write that moves the stored start offset of share group {group} in {partition} back from {from} to {to}"
+    }
+}
+
+impl ShareFact {
+    /// Returns the share group that the event concerns, if any.
+    #[must_use]
+    pub fn group(&self) -> Option<&GroupId> {
+        match self {
+            Self::ShareMemberJoined { group, .. }
+            | Self::ShareMemberLeft { group, .. }
+            | Self::ShareAssignmentDecided { group, .. }
+            | Self::ShareSubscribed { group, .. }
+            | Self::ShareRecordsPolled { group, .. }
+            | Self::ShareMembershipFailed { group, .. } => Some(group),
+            _ => self.share_partition().map(|(group, _)| group),
+        }
+    }
+
+    /// Returns the group and the partition, if the event concerns one share partition.
+    #[must_use]
+    pub fn share_partition(&self) -> Option<(&GroupId, TopicPartition)> {
+        match self {
+            Self::ShareStateInitialized { group, partition, .. }
+            | Self::ShareStateStored { group, partition, .. }
+            | Self::ShareStateDeleted { group, partition, .. }
+            | Self::SharePartitionLoaded { group, partition, .. }
+            | Self::SharePartitionUnloaded { group, partition, .. }
+            | Self::RecordsAcquired { group, partition, .. }
+            | Self::RecordsSettled { group, partition, .. }
+            | Self::ArchivingStarted { group, partition, .. }
+            | Self::ShareStartOffsetMovedBack { group, partition, .. }
+            | Self::LocksRenewed { group, partition, .. }
+            | Self::AcknowledgmentRefused { group, partition, .. }
+            | Self::ShareStartOffsetAdvanced { group, partition, .. }
+            | Self::ShareRecordProcessed { group, partition, .. }
+            | Self::ShareRecordFailed { group, partition, .. }
+            | Self::ShareAcknowledgmentFailed { group, partition, .. } => Some((group, *partition)),
+            _ => None,
+        }
+    }
+}
+
+/// What the application of a share consumer does when it cannot process a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FailureAction {
+    Release,
+    Reject,
+    /// The application discards its consumer without acknowledging any record of the poll, as after a crash.
+    Restart,
+}
+
+tagged_enum!(FailureAction { 0 Release "releases it", 1 Reject "rejects it", 2 Restart "restarts" });
+
+/// The reason why the delivery state of a record changed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SettleReason {
+    Accepted,
+    /// The member released the record. The record is archived if it has reached the delivery count limit.
+    Released,
+    Rejected,
+    /// The offset holds no record for the application, because it is a transaction marker or was removed by compaction.
+    Gap,
+    /// The lock expired. The record is archived if it has reached the delivery count limit.
+    LockExpired,
+    /// The member closed its share session or its connection. The record is archived if it has reached the delivery count limit.
+    SessionClosed,
+    /// The record belongs to an aborted transaction, and the group has `share.isolation.level=read_committed`.
+    Aborted,
+}
+
+impl SettleReason {
+    /// Returns whether the record is delivered again, unless it has reached the delivery count limit.
+    #[must_use]
+    pub fn is_release(self) -> bool {
+        matches!(self, Self::Released | Self::LockExpired | Self::SessionClosed)
+    }
+}
+
+tagged_enum!(SettleReason {
+    0 Accepted "accepted",
+    1 Released "released",
+    2 Rejected "rejected",
+    3 Gap "no record at this offset",
+    4 LockExpired "the lock expired",
+    5 SessionClosed "the share session was closed",
+    6 Aborted "the transaction was aborted",
+});
+
+fn range_text(first: Offset, last: Offset) -> String {
+    if first == last { format!("offset {first}") } else { format!("offsets {first} to {last}") }
+}
+
+fn listed<T>(items: &[T], text: impl Fn(&T) -> String) -> String {
+    let more = items.len().checked_sub(RANGES_LISTED).filter(|more| *more > 0).map(|more| format!("and {more} more"));
+    items.iter().take(RANGES_LISTED).map(text).chain(more).collect::<Vec<_>>().join(", ")
+}
+
+fn acquired_text(records: &[AcquiredRecords]) -> String {
+    listed(records, |range| format!("{} (delivery {})", range_text(range.first, range.last), range.delivery_count))
+}
+
+fn limit_text(why: SettleReason, batches: &[StateBatch]) -> &'static str {
+    let is_exhausted = why.is_release() && batches.iter().any(|batch| batch.state.is_terminal());
+    if is_exhausted { ", and the delivery count limit is reached" } else { "" }
+}
+
+fn states_text(batches: &[StateBatch]) -> String {
+    listed(batches, |batch| format!("{} as {}", range_text(batch.first, batch.last), batch.state.text()))
+}

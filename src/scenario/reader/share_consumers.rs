@@ -1,0 +1,108 @@
+//! Parses the keys of a `[[consumers]]` table that make the consumer a member of a share group.
+
+use std::sync::Arc;
+
+use crate::client::share::ShareSetup;
+use crate::config::{AcknowledgmentMode, BrokerConfig, ConsumerConfig, ShareGroupConfig};
+use crate::event::FailureAction;
+use crate::scenario::changes::overlay::{TableOverlay, time};
+use crate::scenario::error::Read;
+use crate::scenario::format::client_tables::SHARE_GROUP_CONFIG;
+use crate::scenario::format::document::ReadTable;
+use crate::scenario::parts::model::ConsumerSpec;
+use crate::time::Duration;
+
+pub(in crate::scenario) const FAILURE_ACTIONS: &[&str] = &["release", "reject", "restart"];
+
+/// The first Kafka release in which share groups are enabled by default.
+pub(super) const SHARE_GROUPS: &str = "4.2";
+
+/// The consumer configuration keys that a share consumer rejects (`ShareConsumerConfig`).
+pub(super) const UNSUPPORTED_KEYS: [&str; 9] = [
+    "auto.offset.reset",
+    "enable.auto.commit",
+    "group.instance.id",
+    "isolation.level",
+    "partition.assignment.strategy",
+    "session.timeout.ms",
+    "heartbeat.interval.ms",
+    "group.protocol",
+    "group.remote.assignor",
+];
+
+const RENEW_EVERY_MIN: Duration = Duration::from_millis(1);
+
+/// Parses `share-group` and the keys that depend on it. `processing` is the consumer's `processing` table with its settings
+/// applied. Returns `None` for a consumer that is not a share consumer.
+pub(super) fn share_setup(
+    table: &ReadTable<'_>,
+    processing: &TableOverlay<'_, '_>,
+    config: &ConsumerConfig,
+) -> Read<Option<ShareSetup>> {
+    let Some(group) = table.get("share-group") else {
+        for key in ["on-failure", "renew-every"] {
+            processing.get(key, |item| Err::<(), _>(item.bad(format!("`{key}` requires `share-group`"))))?;
+        }
+        return table.get("group-config").map_or(Ok(None), |item| Err(item.bad("`group-config` requires `share-group`")));
+    };
+    if group.text()?.trim().is_empty() {
+        return Err(group.bad("`share-group` must not be empty"));
+    }
+    let unsupported = |key: &str| format!("a share consumer does not support `{key}`");
+    if let Some(item) = ["group", "instance", "pattern", "assign", "from", "do"].into_iter().find_map(|key| table.get(key)) {
+        return Err(item.bad(unsupported(item.key)).help("a share consumer subscribes to `topics` and has no positions"));
+    }
+    if config.group_id.is_some() {
+        return Err(group.bad("a consumer cannot have both `share-group` and `group.id`"));
+    }
+    for key in ["commit", "writes", "hands-over", "promise"] {
+        processing.get(key, |item| Err::<(), _>(item.bad(unsupported(key))))?;
+    }
+    let is_explicit = config.share_acknowledgment_mode == AcknowledgmentMode::Explicit;
+    let needs_explicit = |what: &str| format!("{what} requires explicit acknowledgment");
+    let help = "add config = { \"share.acknowledgement.mode\" = \"explicit\" }";
+    let mut setup = ShareSetup::new(Arc::new(group.text()?.to_owned()));
+    let usual = if is_explicit { FailureAction::Release } else { FailureAction::Restart };
+    setup.on_failure = processing.or("on-failure", usual, |item| match item.written() {
+        "restart" => Ok(FailureAction::Restart),
+        action if !is_explicit => Err(item.bad(needs_explicit(&format!("`{action}`"))).help(help)),
+        "reject" => Ok(FailureAction::Reject),
+        _ => Ok(FailureAction::Release),
+    })?;
+    setup.renew_every = processing.get("renew-every", |item| match time(item)? {
+        _ if !is_explicit => Err(item.bad(needs_explicit("`renew-every`")).help(help)),
+        every if every < RENEW_EVERY_MIN => Err(item.bad("`renew-every` must be at least 1ms")),
+        every => Ok(every),
+    })?;
+    if let Some(item) = table.get("group-config") {
+        let keys = item.table(&SHARE_GROUP_CONFIG)?;
+        let given = SHARE_GROUP_CONFIG.keys.iter().filter_map(|key| keys.get(key.name));
+        setup.group_config = given.map(|item| (item.key.to_owned(), item.written().to_owned())).collect();
+        keys.close();
+    }
+    Ok(Some(setup))
+}
+
+/// Validates the share group of the consumer `new` against the brokers' bounds and against the consumers that precede it.
+pub(super) fn check_group(table: &ReadTable<'_>, new: &ConsumerSpec, earlier: &[ConsumerSpec], broker: &BrokerConfig) -> Read<()> {
+    let clash = |one: &ConsumerSpec, other: &ConsumerSpec| {
+        one.setup
+            .share
+            .as_ref()
+            .map(|share| share.group.clone())
+            .filter(|group| other.setup.config.group_id.as_ref() == Some(group))
+    };
+    if let Some(group) = earlier.iter().find_map(|other| clash(new, other).or_else(|| clash(other, new))) {
+        return Err(table
+            .bad(format!("`{group}` is the ID of both a consumer group and a share group"))
+            .help("rename one of the groups"));
+    }
+    let (Some(share), Some(item)) = (&new.setup.share, table.get("group-config")) else { return Ok(()) };
+    let others = earlier.iter().filter_map(|other| other.setup.share.as_ref()).filter(|other| other.group == share.group);
+    if others.into_iter().any(|other| !other.group_config.is_empty() && other.group_config != share.group_config) {
+        let wrong = item.bad(format!("share group `{}` already has a different `group-config`", share.group));
+        return Err(wrong.help("set `group-config` on only one of the group's consumers"));
+    }
+    let values = share.group_config.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+    ShareGroupConfig::check(broker, values).map_err(|message| item.bad(message))
+}
