@@ -31,7 +31,6 @@ pub(crate) use format::orders::{ORDER_TIMEOUT, order_text, permission_text};
 pub(crate) use format::passwords::without_passwords;
 pub(crate) use reader::amount::{time as read_time, time_text};
 use reader::chaos::CHAOS_KINDS;
-pub(crate) use reader::client_names::is_reserved;
 pub(crate) use reader::disk_faults::disk_fault_word;
 use reader::read::KINDS;
 
@@ -63,6 +62,7 @@ pub use parts::security_model::{Holder, Security, SecurityFault, UserSpec, Valid
 pub use parts::strategy::{CriticalEvent, SearchStrategy, Tail};
 pub(crate) use parts::trigger_match::{ActionCounter, RecordCounter};
 pub use reader::answers::{ANSWERED_APIS, WITH_GROUP, WITH_TOPICS};
+pub use reader::client_names::is_reserved;
 pub use reader::expect::CHECKS;
 pub use reader::pair::ScenarioFile;
 pub(crate) use reader::read::{BYTES_MAX, DURATION_MAX};

@@ -16,7 +16,8 @@ use crate::scenario::parts::model::Scenario;
 use crate::scenario::reader::named::NamedList;
 
 /// Returns whether `name` is reserved and cannot be used for a client.
-pub(crate) fn is_reserved(name: &str) -> bool {
+#[must_use]
+pub fn is_reserved(name: &str) -> bool {
     RESERVED.contains(&name)
 }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use tribunal::config::Owner;
 use tribunal::protocol::QuotaEntity;
+use tribunal::scenario::is_reserved;
 use tribunal_console::problem::Problem;
 
 use super::inventory::{ClientFile, Inventory, last};
@@ -87,23 +88,8 @@ fn distinct(owner: Owner, inventory: &Inventory, notes: &mut Notes) -> Result<Ve
 
 /// Returns whether a `client.id` can name a simulated client. Short words could be the names of servers or roles.
 fn is_usable_id(id: &str) -> bool {
-    let is_reserved = [
-        "admin",
-        "world",
-        "controller",
-        "controllers",
-        "voters-but-leader",
-        "leader",
-        "follower",
-        "followers",
-        "coordinator",
-        "members",
-        "owner",
-        "rack",
-    ]
-    .contains(&id);
     let is_server = id.strip_prefix(['b', 'k']).is_some_and(|rest| rest.bytes().all(|byte| byte.is_ascii_digit()));
-    id.starts_with(|letter: char| letter.is_ascii_alphabetic()) && id.len() <= 60 && !is_reserved && !is_server
+    id.starts_with(|letter: char| letter.is_ascii_alphabetic()) && id.len() <= 60 && !is_reserved(id) && !is_server
 }
 
 fn legal(name: &str) -> String {
