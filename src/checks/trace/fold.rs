@@ -358,7 +358,7 @@ fn share_subject(fact: &ShareFact) -> FoldSubject {
         ShareFact::ShareRecordFailed { .. } | ShareFact::RecordsSettled { why: SettleReason::LockExpired, .. } => {
             FoldSubject::Unprocessed
         }
-        ShareFact::ArchivingStarted { .. } => FoldSubject::Archiving,
+        ShareFact::SettlingStarted { .. } => FoldSubject::Archiving,
         _ => FoldSubject::Other,
     }
 }

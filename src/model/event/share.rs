@@ -9,7 +9,7 @@ use super::text::{counted, optional};
 use super::{AssignmentFacts, GroupId, LeaveReason, MemberFacts, MemberId};
 use crate::error::ErrorCode;
 use crate::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
-use crate::protocol::{AcquiredRecords, StateBatch};
+use crate::protocol::{AcquiredRecords, RecordState, StateBatch};
 use crate::time::Duration;
 
 /// The internal topic in which share coordinators store the state of share partitions.
@@ -61,7 +61,7 @@ facts! {
         [1010] SharePartitionUnloaded { group: GroupId, partition: TopicPartition }
             Change "stops serving {partition} to share group {group}"
         /// A partition leader locked records for a member of a share group, which runs in the process `client`.
-        [1011] RecordsAcquired { group: GroupId, partition: TopicPartition, member: MemberId, client: ProcessId, records: Arc<Vec<AcquiredRecords>>, lock: Duration }
+        [1011] RecordsAcquired { group: GroupId, partition: TopicPartition, member: MemberId, client: ProcessId, records: Arc<Vec<AcquiredRecords>>, lock: Duration, is_read_committed: bool }
             Sent "locks {records} of {partition} for {member}" (records = acquired_text(records))
         /// A partition leader changed the delivery state of records. `member` is the member that held the records, if any. An
         /// acknowledgment takes effect only after the share coordinator has stored it.
@@ -99,15 +99,26 @@ facts! {
         /// A share consumer received an error that prevents it from being a member of its group.
         [1021] ShareMembershipFailed { group: GroupId, code: ErrorCode }
             Refused "is rejected by the coordinator of share group {group}: {code}"
-        /// A partition leader sent a write that archives records. The write can succeed without a later `RecordsSettled` event,
-        /// because the leader may crash or unload the share partition before the response arrives.
-        [1022] ArchivingStarted { group: GroupId, partition: TopicPartition, why: SettleReason, batches: Arc<Vec<StateBatch>> }
-            Cut "starts archiving {offsets} of {partition} for share group {group}: {why}{limit}"
-            (offsets = listed(batches, |batch| range_text(batch.first, batch.last)), limit = limit_text(*why, batches))
+        /// A partition leader sent a write that changes the state of records, because of a request or an expired lock of `member`.
+        /// `delivery_limit` is the group's delivery count limit. The write can succeed without a later `RecordsSettled` event, because
+        /// the leader may crash or unload the share partition before the response arrives.
+        [1022] SettlingStarted { group: GroupId, partition: TopicPartition, member: MemberId, why: SettleReason, delivery_limit: u16, batches: Arc<Vec<StateBatch>> }
+            Change "starts {change} {partition} for share group {group}: {why}{limit}"
+            (change = change_text(batches), limit = limit_text(*why, batches))
+            beat(!matches!(why, SettleReason::Gap | SettleReason::LockExpired) && batches.iter().any(|batch| batch.state == RecordState::Archived))
         /// The share coordinator appended a delayed write whose start offset is below the stored one. The coordinator has already
         /// discarded the state of the records in between, so the next partition leader delivers them again.
         [1023] ShareStartOffsetMovedBack { group: GroupId, partition: TopicPartition, from: Offset, to: Offset }
             Lost "applies a delayed write that moves the stored start offset of share group {group} in {partition} back from {from} to {to}"
+        /// A partition leader received an error for a write that changes the state of records, so the records keep their locks.
+        [1024] SettlingFailed { group: GroupId, partition: TopicPartition, code: ErrorCode, batches: Arc<Vec<StateBatch>> }
+            Refused "fails to mark {batches} in {partition} for share group {group}: {code}" (batches = states_text(batches))
+            beat(false)
+        /// A share consumer received a successful response for the records that it had accepted or rejected. Each range has a first
+        /// and a last offset.
+        [1025] ShareAcknowledgmentSucceeded { group: GroupId, partition: TopicPartition, ranges: Arc<Vec<(Offset, Offset)>> }
+            Received "has acknowledged {offsets} of {partition}" (offsets = listed(ranges, |(first, last)| range_text(*first, *last)))
+            beat(false)
     }
 }
 
@@ -137,13 +148,15 @@ impl ShareFact {
             | Self::SharePartitionUnloaded { group, partition, .. }
             | Self::RecordsAcquired { group, partition, .. }
             | Self::RecordsSettled { group, partition, .. }
-            | Self::ArchivingStarted { group, partition, .. }
+            | Self::SettlingStarted { group, partition, .. }
+            | Self::SettlingFailed { group, partition, .. }
             | Self::ShareStartOffsetMovedBack { group, partition, .. }
             | Self::LocksRenewed { group, partition, .. }
             | Self::AcknowledgmentRefused { group, partition, .. }
             | Self::ShareStartOffsetAdvanced { group, partition, .. }
             | Self::ShareRecordProcessed { group, partition, .. }
             | Self::ShareRecordFailed { group, partition, .. }
+            | Self::ShareAcknowledgmentSucceeded { group, partition, .. }
             | Self::ShareAcknowledgmentFailed { group, partition, .. } => Some((group, *partition)),
             _ => None,
         }
@@ -216,4 +229,12 @@ fn limit_text(why: SettleReason, batches: &[StateBatch]) -> &'static str {
 
 fn states_text(batches: &[StateBatch]) -> String {
     listed(batches, |batch| format!("{} as {}", range_text(batch.first, batch.last), batch.state.text()))
+}
+
+fn change_text(batches: &[StateBatch]) -> String {
+    if batches.iter().all(|batch| batch.state == RecordState::Archived) {
+        format!("archiving {} of", listed(batches, |batch| range_text(batch.first, batch.last)))
+    } else {
+        format!("marking {} in", states_text(batches))
+    }
 }

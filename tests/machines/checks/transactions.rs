@@ -271,3 +271,18 @@ fn what_a_deposed_coordinator_reports_late_does_not_count() {
     };
     assert_eq!((violated(3), violated(1)), (false, true));
 }
+
+#[test]
+fn a_read_committed_share_group_receives_only_committed_records() {
+    for outcome in [None, Some(false), Some(true)] {
+        for is_read_committed in [false, true] {
+            let mut cluster = Cluster::new();
+            cluster.send_in_transaction(2);
+            if let Some(is_committed) = outcome {
+                cluster.mark(is_committed);
+            }
+            cluster.push(b(1), super::shares::acquired("a", 0, 1, is_read_committed));
+            assert_eq!(cluster.anomalies().contains(&"read-committed"), is_read_committed && outcome != Some(true));
+        }
+    }
+}

@@ -14,11 +14,12 @@ use super::finding::ClaimPromise;
 use super::list::RunEnd;
 use super::shared::ledger::PartitionLedger;
 use super::shared::ranges::Ranges;
+use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Event, FailureAction, GroupId, MemberId, SHARE_STATE_TOPIC, SettleReason, ShareFact};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
 use tribunal_model::protocol::{RecordState, StateBatch};
 use tribunal_model::sorted::SortedMap;
-use tribunal_model::time::Instant;
+use tribunal_model::time::{Duration, Instant};
 
 /// Returns the offsets from `first` to `last`, inclusive.
 fn offsets(first: Offset, last: Offset) -> impl Iterator<Item = Offset> {
@@ -36,18 +37,43 @@ fn state_is_kept(end: &RunEnd<'_>) -> ClaimPromise {
     if is_used { end.promises.copies_are_kept() } else { ClaimPromise::MADE }
 }
 
+/// The lock on one record.
+#[derive(Clone, Debug)]
+struct ObservedLock {
+    member: MemberId,
+    /// The time of the acquisition or of the latest renewal.
+    since: Instant,
+    duration: Duration,
+    /// Whether a write that changes the state of the record is in flight.
+    is_settling: bool,
+    /// Whether the latest write was sent after a newer leader had loaded the share partition.
+    is_write_stale: bool,
+}
+
 /// One broker's in-memory state for a share partition.
 #[derive(Clone, Debug)]
 struct LeaderView {
+    epoch: LeaderEpoch,
     start: Offset,
     /// The offsets that this broker has loaded or marked as acknowledged or archived.
     terminal: Ranges,
     /// The offsets whose terminal state had been stored when this broker loaded the share partition.
     stored_at_load: Ranges,
-    /// The member that holds each locked offset.
-    holders: SortedMap<Offset, MemberId>,
+    locks: SortedMap<Offset, ObservedLock>,
+    /// Whether the broker has learned that the share coordinator fences its writes.
+    is_fenced: bool,
     /// The delivery count of each offset in flight.
     deliveries: SortedMap<Offset, u16>,
+}
+
+impl LeaderView {
+    fn set_settling(&mut self, batches: &[StateBatch], is_settling: bool, newest_epoch: LeaderEpoch) {
+        for offset in batches.iter().flat_map(|batch| offsets(batch.first, batch.last)) {
+            if let Some(lock) = self.locks.get_mut(&offset) {
+                (lock.is_settling, lock.is_write_stale) = (is_settling, self.epoch < newest_epoch);
+            }
+        }
+    }
 }
 
 /// What a share group did with the records of one partition, regardless of which broker served them.
@@ -183,9 +209,6 @@ impl ObservedSharePartition {
                 // No event reports a write that was committed after its coordinator had resigned, so the loaded state may be newer.
                 self.store(batches, counts);
             }
-            ShareFact::ArchivingStarted { why, batches, .. } => {
-                self.outcomes.archiving.extend(terminal_offsets(batches).map(|offset| (offset, *why)));
-            }
             ShareFact::SharePartitionUnloaded { .. } => _ = self.leaders.remove(&event.process),
             ShareFact::ShareRecordProcessed { offset, .. } => {
                 if !self.outcomes.processed.insert(*offset) {
@@ -224,16 +247,28 @@ impl ObservedSharePartition {
             all.iter().filter(|offset| !is_replaced(offset)).for_each(|offset| _ = stored_at_load.insert(offset));
         }
         terminal.iter().for_each(|offset| _ = self.unconfirmed.remove(&offset));
-        self.leaders.insert(event.process, LeaderView { start, terminal, stored_at_load, holders: SortedMap::new(), deliveries });
+        self.leaders.insert(
+            event.process,
+            LeaderView { epoch, start, terminal, stored_at_load, locks: SortedMap::new(), is_fenced: false, deliveries },
+        );
         (self.epoch, self.start, self.changed_at) = (self.epoch.max(epoch), self.start.max(Some(start)), event.at);
     }
 
     fn apply_to_leader(&mut self, event: &Event, fact: &ShareFact, counts: &mut Counts) {
         let (Some(leader), outcomes) = (self.leaders.get_mut(&event.process), &mut self.outcomes) else { return };
         match fact {
-            ShareFact::RecordsAcquired { member, records, .. } => {
+            ShareFact::RecordsAcquired { member, records, lock, .. } => {
                 for (offset, count) in records.iter().flat_map(|it| offsets(it.first, it.last).map(|at| (at, it.delivery_count))) {
-                    leader.holders.insert(offset, member.clone());
+                    leader.locks.insert(
+                        offset,
+                        ObservedLock {
+                            member: member.clone(),
+                            since: event.at,
+                            duration: *lock,
+                            is_settling: false,
+                            is_write_stale: false,
+                        },
+                    );
                     leader.deliveries.insert(offset, count);
                     let was_released = outcomes.open.insert(offset, false) == Some(true);
                     if !outcomes.delivered.insert(offset) && !was_released {
@@ -241,9 +276,27 @@ impl ObservedSharePartition {
                     }
                 }
             }
+            ShareFact::LocksRenewed { first, last, lock: duration, .. } => {
+                for offset in offsets(*first, *last) {
+                    if let Some(lock) = leader.locks.get_mut(&offset) {
+                        (lock.since, lock.duration) = (event.at, *duration);
+                    }
+                }
+                return;
+            }
+            ShareFact::SettlingStarted { why, batches, .. } => {
+                if !matches!(why, SettleReason::Accepted | SettleReason::Gap) {
+                    outcomes.archiving.extend(terminal_offsets(batches).map(|offset| (offset, *why)));
+                }
+                return leader.set_settling(batches, true, self.epoch);
+            }
+            ShareFact::SettlingFailed { code, batches, .. } => {
+                leader.is_fenced |= *code == ErrorCode::NotLeaderOrFollower;
+                return leader.set_settling(batches, false, self.epoch);
+            }
             ShareFact::RecordsSettled { why, batches, .. } => {
                 for (offset, state) in batches.iter().flat_map(|it| offsets(it.first, it.last).map(|at| (at, it.state))) {
-                    leader.holders.remove(&offset);
+                    leader.locks.remove(&offset);
                     outcomes.settle(offset, state, *why, counts);
                     if state.is_terminal() {
                         // An expired lock takes effect before its write, so it confirms nothing.
@@ -258,7 +311,7 @@ impl ObservedSharePartition {
             ShareFact::ShareStartOffsetAdvanced { offset, .. } => {
                 let passed = (self.start.unwrap_or(leader.start).0..offset.0).map(Offset);
                 passed.filter(|at| !leader.terminal.contains(*at)).for_each(|at| _ = outcomes.deleted.insert(at));
-                (leader.start, leader.holders) = (*offset, leader.holders.split_off(offset));
+                (leader.start, leader.locks) = (*offset, leader.locks.split_off(offset));
                 self.start = self.start.max(Some(*offset));
             }
             _ => return,

@@ -1,18 +1,19 @@
 //! `share-start-offset`: the start offset of a share partition never passes a record that is neither acknowledged nor archived.
 //!
 //! A record below the start offset is never delivered again, so a start offset that moves too far loses records. The start offset
-//! may pass records that were deleted from the log.
+//! may pass records that were deleted from the log. A leader that archives a readable record as aborted or compacted loses it in the
+//! same way.
 //!
 //! The result of `share.auto.offset.reset` is not stored until the first acknowledgment. If the leader fails before then, its
 //! successor applies the policy again, and `latest` skips the records in between. Kafka does not prevent this, so the check reports
 //! it as a violation that the configuration does not rule out.
 //!
-//! The check fails at a `ShareStartOffsetAdvanced` or `SharePartitionLoaded` event that breaks the rule. The check is not exercised
-//! if no start offset advanced.
+//! The check fails at the event that skips the record. The check is not exercised if no start offset advanced.
 
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckResult, Claim, Place, ViolationKind};
+use super::terminal_offsets;
 use tribunal_model::event::{Fact, ShareFact};
 use tribunal_model::ids::Offset;
 
@@ -33,7 +34,14 @@ impl Check for ShareStartOffset {
     };
 
     fn precedes(fact: &Fact) -> bool {
-        matches!(fact, Fact::Share(ShareFact::ShareStartOffsetAdvanced { .. } | ShareFact::SharePartitionLoaded { .. }))
+        matches!(
+            fact,
+            Fact::Share(
+                ShareFact::ShareStartOffsetAdvanced { .. }
+                    | ShareFact::SharePartitionLoaded { .. }
+                    | ShareFact::RecordsSettled { .. }
+            )
+        )
     }
 
     fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
@@ -42,6 +50,14 @@ impl Check for ShareStartOffset {
         let (Some(known), Some(ledger)) = (shared.shares.partition(group, partition), shared.ledger.partition(partition)) else {
             return;
         };
+        if let ShareFact::RecordsSettled { member, why, batches, .. } = fact
+            && member.is_empty()
+            && let Some(offset) = terminal_offsets(batches).find(|offset| ledger.is_readable(*offset))
+        {
+            let record = ctx.names.place(partition, offset);
+            let detail = format!("share group {group} skipped {record} ({}), although the record is readable", why.text());
+            self.finding.violate(ctx, ViolationKind("skipped-record"), Some(Place::new(partition, offset)), detail);
+        }
         let (start, passed, is_reset) = match (fact, known.leaders.get(&ctx.event.process), known.start) {
             (ShareFact::ShareStartOffsetAdvanced { offset, .. }, Some(leader), _) => {
                 self.finding.judge();

@@ -1,7 +1,8 @@
 //! `read-committed`: a consumer with `isolation.level=read_committed` never reads a record from an open or aborted transaction.
 //!
 //! The check fails at a `PollReturned` event that contains such a record. A record also counts as aborted if the application
-//! aborted the transaction but the log marks it as committed.
+//! aborted the transaction but the log marks it as committed. The same rule applies to the `RecordsAcquired` events of a share group
+//! with `share.isolation.level=read_committed`.
 //!
 //! The check is not exercised if no `read_committed` consumer read a transactional record.
 
@@ -11,7 +12,9 @@ use super::super::{CheckResult, Claim, ViolationKind};
 use super::applications::{ApplicationTransactions, KnownOutcome};
 use super::log::TransactionEnd;
 use crate::check::shared::ledger::PartitionLedger;
-use tribunal_model::event::{ClientFact, Fact, PollFacts};
+use tribunal_model::event::{ClientFact, Fact, PollFacts, ShareFact};
+use tribunal_model::ids::Offset;
+use tribunal_model::protocol::AcquiredRecords;
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct ReadCommitted {
@@ -19,24 +22,44 @@ pub(in super::super) struct ReadCommitted {
 }
 
 impl ReadCommitted {
+    /// Checks the records that a leader delivered to a `read_committed` share group.
+    fn judge_acquired(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, group: &str, records: &[AcquiredRecords]) {
+        for offset in records.iter().flat_map(|range| range.first.0..=range.last.0).map(Offset) {
+            let Some(fate) = ledger.transactions.fate(offset) else { continue };
+            self.finding.judge();
+            if let Some((kind, wrong)) = violation_of(fate) {
+                let detail = format!("share group {group} received {}, {wrong}", ctx.names.place(ledger.partition, offset));
+                self.finding.violate(ctx, kind, Some(ledger.place(offset)), detail);
+            }
+        }
+    }
+
     /// Checks a poll by a `read_committed` consumer.
     fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, applications: &ApplicationTransactions, poll: &PollFacts) {
         for record in &poll.records {
             let Some(fate) = ledger.transactions.fate(record.offset) else { continue };
             self.finding.judge();
             let sent_in = applications.of(ledger.partition, record.digest).and_then(|index| applications.get(index));
-            let (kind, wrong) = match fate {
-                TransactionEnd::Open => (ViolationKind("open-transaction"), "whose transaction was still open"),
-                TransactionEnd::Aborted => (ViolationKind("aborted-transaction"), "whose transaction was aborted"),
-                TransactionEnd::Committed if sent_in.is_some_and(|transaction| transaction.outcome == KnownOutcome::Aborted) => {
+            let (kind, wrong) = match violation_of(fate) {
+                Some(violation) => violation,
+                None if sent_in.is_some_and(|transaction| transaction.outcome == KnownOutcome::Aborted) => {
                     (ViolationKind("aborted-by-application"), "whose transaction the application had aborted")
                 }
-                TransactionEnd::Committed => continue,
+                None => continue,
             };
             let place = ctx.names.place(ledger.partition, record.offset);
             let detail = format!("{} read {place}, {wrong}", ctx.names.process(ctx.event.process));
             self.finding.violate(ctx, kind, Some(ledger.place(record.offset)), detail);
         }
+    }
+}
+
+/// Returns the kind and the description of the violation if a `read_committed` consumer must not read a record in this state.
+fn violation_of(fate: TransactionEnd) -> Option<(ViolationKind, &'static str)> {
+    match fate {
+        TransactionEnd::Open => Some((ViolationKind("open-transaction"), "whose transaction was still open")),
+        TransactionEnd::Aborted => Some((ViolationKind("aborted-transaction"), "whose transaction was aborted")),
+        TransactionEnd::Committed => None,
     }
 }
 
@@ -50,10 +73,15 @@ impl Check for ReadCommitted {
     };
 
     fn observes(fact: &Fact) -> bool {
-        matches!(fact, Fact::Client(ClientFact::PollReturned { .. }))
+        matches!(fact, Fact::Client(ClientFact::PollReturned { .. }) | Fact::Share(ShareFact::RecordsAcquired { .. }))
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
+        if let Fact::Share(ShareFact::RecordsAcquired { group, partition, records, is_read_committed: true, .. }) = &ctx.event.fact
+            && let Some(ledger) = shared.ledger.partition(*partition)
+        {
+            self.judge_acquired(ctx, ledger, group, records);
+        }
         let Fact::Client(ClientFact::PollReturned { poll }) = &ctx.event.fact else { return };
         let ledger = shared.ledger.partition(poll.partition);
         if let Some(ledger) = ledger.filter(|_| shared.promises.read_committed.contains(&ctx.event.process)) {

@@ -154,7 +154,8 @@ impl Shares {
         };
         self.partitions.update_timer(&key, cx);
         let (client, records, lock) = (call.reply_to.client, Arc::new(acquired.clone()), config.lock_duration);
-        cx.emit(ShareFact::RecordsAcquired { group, partition: key.partition, member, client, records, lock });
+        let is_read_committed = config.isolation == IsolationLevel::ReadCommitted;
+        cx.emit(ShareFact::RecordsAcquired { group, partition: key.partition, member, client, records, lock, is_read_committed });
         let count = acquired.iter().map(|range| range.last.next().since(range.first)).sum();
         let needed = batches.into_iter().zip(offsets).filter(|(_, batch)| first < batch.end && batch.first <= last);
         let result = call.result(key.partition);

@@ -16,7 +16,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{MemberId, SettleReason, ShareFact};
 use tribunal_model::ids::{LeaderEpoch, Offset};
 use tribunal_model::protocol::{
-    AcknowledgmentBatch, OffsetSpec, ReadShareGroupStateRequest, RecordState, Response, SharePartitionKey, ShareState, StateBatch,
+    AcknowledgmentBatch, OffsetSpec, ReadShareGroupStateRequest, Response, SharePartitionKey, ShareState, StateBatch,
     WriteShareGroupStateRequest,
 };
 use tribunal_model::sorted::SortedMap;
@@ -113,31 +113,27 @@ impl SharePartition {
     }
 }
 
-/// Emits one event for each combination of member and reason.
-pub(super) fn emit_settled(key: &SharePartitionKey, settled: Vec<Settled>, cx: &mut Context<'_>) {
+fn by_member_and_reason(changes: impl IntoIterator<Item = Settled>) -> SortedMap<(MemberId, SettleReason), Vec<StateBatch>> {
     let mut grouped: SortedMap<_, Vec<StateBatch>> = SortedMap::new();
-    for Settled { member, why, batch } in settled {
+    for Settled { member, why, batch } in changes {
         grouped.entry((member, why)).or_default().push(batch);
     }
-    for ((member, why), batches) in grouped {
+    grouped
+}
+
+/// Emits one event for each combination of member and reason.
+pub(super) fn emit_settled(key: &SharePartitionKey, settled: Vec<Settled>, cx: &mut Context<'_>) {
+    for ((member, why), batches) in by_member_and_reason(settled) {
         let (group, partition) = (key.group.clone(), key.partition);
         cx.emit(ShareFact::RecordsSettled { group, partition, member, why, batches: Arc::new(batches) });
     }
 }
 
-/// Emits one event for each reason for which a write archives records.
-fn emit_archiving(key: &SharePartitionKey, pending: &[(SettleReason, StateBatch)], cx: &mut Context<'_>) {
-    let mut grouped: SortedMap<_, Vec<StateBatch>> = SortedMap::new();
-    for (why, batch) in pending.iter().filter(|(why, batch)| batch.state == RecordState::Archived && *why != SettleReason::Gap) {
-        grouped.entry(*why).or_default().push(*batch);
-    }
-    for (why, batches) in grouped {
-        cx.emit(ShareFact::ArchivingStarted {
-            group: key.group.clone(),
-            partition: key.partition,
-            why,
-            batches: Arc::new(batches),
-        });
+/// Emits the events for the changes in a write that is about to be sent.
+fn emit_settling(key: &SharePartitionKey, changes: impl IntoIterator<Item = Settled>, delivery_limit: u16, cx: &mut Context<'_>) {
+    for ((member, why), batches) in by_member_and_reason(changes) {
+        let (group, partition) = (key.group.clone(), key.partition);
+        cx.emit(ShareFact::SettlingStarted { group, partition, member, why, delivery_limit, batches: Arc::new(batches) });
     }
 }
 
@@ -191,26 +187,34 @@ impl Shares {
             let (group, member, lock) = (key.group.clone(), member.clone(), config.lock_duration);
             cx.emit(ShareFact::LocksRenewed { group, partition: key.partition, member, first, last, lock });
         }
-        Ok(self.write_pending(key, write, Some(call), cx))
+        Ok(self.write_pending(key, (write, Some(call)), member, core, cx))
     }
 
     pub(super) fn release_all(&mut self, key: &SharePartitionKey, member: &MemberId, core: &BrokerCore, cx: &mut Context<'_>) {
         let write = self.partitions.next_id();
         if let Some(partition) = self.partitions.loaded.get_mut(key) {
             partition.window.release_all(member, write, &core.share_config(&key.group));
-            self.write_pending(key, write, None, cx);
+            self.write_pending(key, (write, None), member, core, cx);
         }
     }
 
-    /// Stores the pending states of a write. Returns `false` if there are none.
-    fn write_pending(&mut self, key: &SharePartitionKey, write: u64, call: Option<u64>, cx: &mut Context<'_>) -> bool {
+    /// Stores the pending states of a write that `member` caused. Returns `false` if there are none.
+    fn write_pending(
+        &mut self,
+        key: &SharePartitionKey,
+        (write, call): (u64, Option<u64>),
+        member: &MemberId,
+        core: &BrokerCore,
+        cx: &mut Context<'_>,
+    ) -> bool {
         self.partitions.update_timer(key, cx);
         let Some(partition) = self.partitions.loaded.get(key) else { return false };
         let pending = partition.window.pending(write);
         if pending.is_empty() {
             return false;
         }
-        emit_archiving(key, &pending, cx);
+        let changes = pending.iter().map(|&(why, batch)| Settled { member: member.clone(), why, batch });
+        emit_settling(key, changes, core.share_config(&key.group).delivery_limit, cx);
         partition.write(key, pending.into_iter().map(|(_, batch)| batch).collect(), write, call, &mut self.persister);
         true
     }
@@ -220,8 +224,10 @@ impl Shares {
             cx.resume(trail);
             let write = self.partitions.next_id();
             let Some(partition) = self.partitions.loaded.get_mut(&key) else { continue };
-            let expired = partition.window.expire(cx.mono(), &core.share_config(&key.group));
+            let config = core.share_config(&key.group);
+            let expired = partition.window.expire(cx.mono(), &config);
             if !expired.is_empty() {
+                emit_settling(&key, expired.iter().cloned(), config.delivery_limit, cx);
                 partition.write(&key, expired.iter().map(|settled| settled.batch).collect(), write, None, &mut self.persister);
                 emit_settled(&key, expired, cx);
             }
@@ -241,7 +247,14 @@ impl Shares {
         if let Some(partition) = self.partitions.loaded.get_mut(key) {
             match error {
                 None => emit_settled(key, partition.window.commit(write), cx),
-                Some(_) => partition.window.roll_back(write),
+                Some(code) => {
+                    let batches: Vec<StateBatch> = partition.window.pending(write).into_iter().map(|(_, batch)| batch).collect();
+                    partition.window.roll_back(write);
+                    if !batches.is_empty() {
+                        let (group, batches) = (key.group.clone(), Arc::new(batches));
+                        cx.emit(ShareFact::SettlingFailed { group, partition: key.partition, code, batches });
+                    }
+                }
             }
             partition.advance_start(key, cx);
             self.partitions.update_timer(key, cx);

@@ -5,6 +5,8 @@
 //!
 //! Invariant: each session has at most one request in flight.
 
+use std::sync::Arc;
+
 use super::application::{Delivery, deliveries};
 use super::{ShareConsumer, ShareRequest};
 use crate::client::backoff::Reason;
@@ -20,6 +22,8 @@ use tribunal_model::protocol::{
 };
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
+type Acknowledgments = SortedMap<TopicPartition, Vec<AcknowledgmentBatch>>;
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Session {
     /// The epoch of the next request, or of the request in flight.
@@ -28,13 +32,13 @@ pub(super) struct Session {
     partitions: SortedSet<TopicPartition>,
     /// The acknowledgments that have not been sent yet.
     unsent: SortedMap<TopicPartition, SortedMap<Offset, AcknowledgeType>>,
-    /// The partitions that have acknowledgments in the request in flight, or `None` if no request is in flight.
-    in_flight: Option<Vec<TopicPartition>>,
+    /// The acknowledgments in the request in flight, or `None` if no request is in flight.
+    in_flight: Option<Acknowledgments>,
 }
 
 impl Session {
     /// Removes the unsent acknowledgments, and converts them into batches of consecutive offsets with the same type.
-    fn take_acknowledgments(&mut self) -> SortedMap<TopicPartition, Vec<AcknowledgmentBatch>> {
+    fn take_acknowledgments(&mut self) -> Acknowledgments {
         let batches = |offsets: SortedMap<Offset, AcknowledgeType>| {
             let mut batches: Vec<AcknowledgmentBatch> = Vec::new();
             for (offset, kind) in offsets {
@@ -45,8 +49,8 @@ impl Session {
             }
             batches
         };
-        self.in_flight = Some(self.unsent.keys().copied().collect());
-        std::mem::take(&mut self.unsent).into_iter().map(|(partition, offsets)| (partition, batches(offsets))).collect()
+        let taken = std::mem::take(&mut self.unsent).into_iter().map(|(partition, offsets)| (partition, batches(offsets)));
+        self.in_flight.insert(taken.collect()).clone()
     }
 }
 
@@ -78,10 +82,28 @@ impl ShareConsumer {
         }
     }
 
+    /// Reports the accepted and rejected records of each partition for which `results` has no error.
+    fn report_acknowledged(&self, sent: Acknowledgments, results: &[SharePartitionResult], cx: &mut Context<'_>) {
+        for (partition, batches) in sent {
+            let is_final =
+                |batch: &&AcknowledgmentBatch| matches!(batch.types[..], [AcknowledgeType::Accept | AcknowledgeType::Reject]);
+            let ranges: Vec<_> = batches.iter().filter(is_final).map(|batch| (batch.first, batch.last)).collect();
+            let has_failed = results.iter().any(|result| result.partition == partition && result.acknowledge_error.is_some());
+            if !has_failed && !ranges.is_empty() {
+                cx.emit(ShareFact::ShareAcknowledgmentSucceeded {
+                    group: self.share.group.clone(),
+                    partition,
+                    ranges: Arc::new(ranges),
+                });
+            }
+        }
+    }
+
     /// Forgets a session that the broker no longer has. The next fetch opens a new session.
     pub(super) fn end_session(&mut self, broker: BrokerId, code: ErrorCode, cx: &mut Context<'_>) {
         let Some(session) = self.sessions.remove(&broker) else { return };
-        self.report_unacknowledged(&session.unsent.into_keys().chain(session.in_flight.into_iter().flatten()).collect(), code, cx);
+        let in_flight = session.in_flight.unwrap_or_default();
+        self.report_unacknowledged(&session.unsent.into_keys().chain(in_flight.into_keys()).collect(), code, cx);
     }
 
     /// Returns the assigned partitions by leader, and requests new metadata if a leader is unknown.
@@ -172,11 +194,13 @@ impl ShareConsumer {
     ) {
         let Some(session) = self.sessions.get_mut(&from) else { return };
         let mut has_error = error.is_some();
+        let sent = session.in_flight.take_if(|_| error.is_none()).unwrap_or_default();
         match error {
             Some(code) => self.end_session(from, code, cx),
             None if session.epoch == SHARE_FINAL_EPOCH => drop(self.sessions.remove(&from)),
-            None => (session.epoch, session.in_flight) = (session.epoch.checked_add(1).unwrap_or(1), None),
+            None => session.epoch = session.epoch.checked_add(1).unwrap_or(1),
         }
+        self.report_acknowledged(sent, &results, cx);
         let mut records: Vec<Delivery> = Vec::new();
         for result in results {
             if let Some(code) = result.acknowledge_error {

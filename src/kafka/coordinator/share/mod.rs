@@ -243,3 +243,22 @@ fn fact_of(key: &SharePartitionKey, record: StateRecord) -> Option<ShareFact> {
         StateRecord::Tombstone => Some(ShareFact::ShareStateDeleted { group, partition }),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tribunal_model::ids::PartitionIndex;
+    use tribunal_model::protocol::{ReadShareGroupStateRequest, WriteShareGroupStateRequest};
+
+    #[test]
+    fn requests_with_an_old_leader_epoch_or_state_epoch_are_fenced() {
+        let key = SharePartitionKey { group: Arc::default(), partition: TopicPartition::new(TopicId(1), PartitionIndex(0)) };
+        let state = |epoch, state_epoch| ShareState { leader_epoch: LeaderEpoch(epoch), state_epoch, ..ShareState::default() };
+        let error_of = |request: Request| decide(&request, Some(&state(2, 2))).err();
+        let write = |update| error_of(WriteShareGroupStateRequest { key: key.clone(), update }.into());
+        let read = |epoch| error_of(ReadShareGroupStateRequest { key: key.clone(), leader_epoch: LeaderEpoch(epoch) }.into());
+        assert_eq!([write(state(2, 2)), write(state(3, 3)), read(2), read(3)], [None; 4]);
+        assert_eq!([write(state(1, 2)), read(1)], [Some(ErrorCode::FencedLeaderEpoch); 2]);
+        assert_eq!(write(state(2, 1)), Some(ErrorCode::FencedStateEpoch));
+    }
+}
