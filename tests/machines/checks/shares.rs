@@ -305,6 +305,32 @@ fn a_leader_must_not_skip_a_readable_record() {
 }
 
 #[test]
+fn a_simulated_member_must_process_a_readable_record_before_it_finishes_the_record() {
+    let violated = |why: SettleReason, state: RecordState, is_processed: bool| {
+        violated_after(|cluster| {
+            acquire(cluster, "a", 0, 1);
+            if is_processed {
+                let offset = Offset(0);
+                cluster.push(
+                    CONSUMER,
+                    ShareFact::ShareRecordProcessed { group: group(), partition: ORDERS, offset, delivery_count: 1 },
+                );
+            }
+            start_settling(cluster, "a", why, state, 5);
+        })
+    };
+    assert_eq!(violated(SettleReason::Accepted, RecordState::Acknowledged, true), NOTHING);
+    assert_eq!(violated(SettleReason::Accepted, RecordState::Acknowledged, false), ["share-start-offset"]);
+    assert_eq!(violated(SettleReason::Gap, RecordState::Archived, false), ["share-start-offset"]);
+}
+
+#[test]
+fn a_leader_delivers_only_committed_records() {
+    assert_eq!(violated_after(|cluster| acquire(cluster, "a", 1, 1)), NOTHING);
+    assert_eq!(violated_after(|cluster| acquire(cluster, "a", 2, 1)), ["share-start-offset"]);
+}
+
+#[test]
 fn the_start_offset_must_not_pass_a_record_in_flight() {
     let passed = |cluster: &mut Cluster| {
         acquire(cluster, "b", 0, 1);

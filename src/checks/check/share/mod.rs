@@ -41,6 +41,7 @@ fn state_is_kept(end: &RunEnd<'_>) -> ClaimPromise {
 #[derive(Clone, Debug)]
 struct ObservedLock {
     member: MemberId,
+    client: ProcessId,
     /// The time of the acquisition or of the latest renewal.
     since: Instant,
     duration: Duration,
@@ -257,12 +258,13 @@ impl ObservedSharePartition {
     fn apply_to_leader(&mut self, event: &Event, fact: &ShareFact, counts: &mut Counts) {
         let (Some(leader), outcomes) = (self.leaders.get_mut(&event.process), &mut self.outcomes) else { return };
         match fact {
-            ShareFact::RecordsAcquired { member, records, lock, .. } => {
+            ShareFact::RecordsAcquired { member, client, records, lock, .. } => {
                 for (offset, count) in records.iter().flat_map(|it| offsets(it.first, it.last).map(|at| (at, it.delivery_count))) {
                     leader.locks.insert(
                         offset,
                         ObservedLock {
                             member: member.clone(),
+                            client: *client,
                             since: event.at,
                             duration: *lock,
                             is_settling: false,

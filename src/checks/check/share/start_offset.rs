@@ -1,8 +1,11 @@
 //! `share-start-offset`: the start offset of a share partition never passes a record that is neither acknowledged nor archived.
 //!
 //! A record below the start offset is never delivered again, so a start offset that moves too far loses records. The start offset
-//! may pass records that were deleted from the log. A leader that archives a readable record as aborted or compacted loses it in the
-//! same way.
+//! may pass records that were deleted from the log. The check also detects three other ways of skipping a record:
+//!
+//! * A leader or a simulated member marks a readable record as aborted or missing.
+//! * A simulated member accepts a record that no member has processed.
+//! * A leader delivers an uncommitted record, which the next leader can replace with another record at the same offset.
 //!
 //! The result of `share.auto.offset.reset` is not stored until the first acknowledgment. If the leader fails before then, its
 //! successor applies the policy again, and `latest` skips the records in between. Kafka does not prevent this, so the check reports
@@ -13,9 +16,10 @@
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckResult, Claim, Place, ViolationKind};
-use super::terminal_offsets;
-use tribunal_model::event::{Fact, ShareFact};
-use tribunal_model::ids::Offset;
+use super::{ObservedSharePartition, ObservedShares, terminal_offsets};
+use crate::check::shared::ledger::PartitionLedger;
+use tribunal_model::event::{Fact, SettleReason, ShareFact};
+use tribunal_model::ids::{Offset, ProcessId};
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct ShareStartOffset {
@@ -34,12 +38,15 @@ impl Check for ShareStartOffset {
     };
 
     fn precedes(fact: &Fact) -> bool {
+        use ShareFact::{RecordsAcquired, RecordsSettled, SettlingStarted, SharePartitionLoaded, ShareStartOffsetAdvanced};
         matches!(
             fact,
             Fact::Share(
-                ShareFact::ShareStartOffsetAdvanced { .. }
-                    | ShareFact::SharePartitionLoaded { .. }
-                    | ShareFact::RecordsSettled { .. }
+                ShareStartOffsetAdvanced { .. }
+                    | SharePartitionLoaded { .. }
+                    | RecordsAcquired { .. }
+                    | SettlingStarted { .. }
+                    | RecordsSettled { .. }
             )
         )
     }
@@ -50,12 +57,8 @@ impl Check for ShareStartOffset {
         let (Some(known), Some(ledger)) = (shared.shares.partition(group, partition), shared.ledger.partition(partition)) else {
             return;
         };
-        if let ShareFact::RecordsSettled { member, why, batches, .. } = fact
-            && member.is_empty()
-            && let Some(offset) = terminal_offsets(batches).find(|offset| ledger.is_readable(*offset))
-        {
-            let record = ctx.names.place(partition, offset);
-            let detail = format!("share group {group} skipped {record} ({}), although the record is readable", why.text());
+        if let Some((offset, what)) = find_skipped(fact, ctx.event.process, &shared.shares, known, ledger) {
+            let detail = format!("in share group {group}, {} {what}", ctx.names.place(partition, offset));
             self.finding.violate(ctx, ViolationKind("skipped-record"), Some(Place::new(partition, offset)), detail);
         }
         let (start, passed, is_reset) = match (fact, known.leaders.get(&ctx.event.process), known.start) {
@@ -90,5 +93,41 @@ impl Check for ShareStartOffset {
             super::state_is_kept(end)
         };
         self.finding.result(&Self::CLAIM, promise, end)
+    }
+}
+
+/// Returns a record that an event of `broker` skips without moving the start offset, and a description of what happened.
+fn find_skipped(
+    fact: &ShareFact,
+    broker: ProcessId,
+    shares: &ObservedShares,
+    known: &ObservedSharePartition,
+    ledger: &PartitionLedger,
+) -> Option<(Offset, &'static str)> {
+    let is_simulated = |offset: &Offset| {
+        let lock = known.leaders.get(&broker).and_then(|leader| leader.locks.get(offset));
+        lock.is_some_and(|lock| shares.subscribers.contains_key(&lock.client))
+    };
+    match fact {
+        ShareFact::RecordsAcquired { records, .. } => {
+            let uncommitted = records.iter().map(|range| range.last).find(|offset| *offset >= ledger.committed_end())?;
+            Some((uncommitted, "was delivered before it was committed"))
+        }
+        ShareFact::RecordsSettled { member, batches, .. } if member.is_empty() => {
+            let readable = terminal_offsets(batches).find(|offset| ledger.is_readable(*offset))?;
+            Some((readable, "was skipped by the leader, although the record is readable"))
+        }
+        ShareFact::SettlingStarted { why: SettleReason::Gap, batches, .. } => {
+            let readable = terminal_offsets(batches).filter(is_simulated).find(|offset| ledger.is_readable(*offset))?;
+            Some((readable, "was reported as missing by its holder, although the record is readable"))
+        }
+        // A reset discards the list of processed records.
+        ShareFact::SettlingStarted { why: SettleReason::Accepted, batches, .. } => {
+            let mut accepted =
+                terminal_offsets(batches).filter(is_simulated).filter(|offset| known.outcomes.delivered.contains(*offset));
+            let unprocessed = accepted.find(|offset| !known.outcomes.processed.contains(*offset))?;
+            Some((unprocessed, "was accepted, although no member had processed it"))
+        }
+        _ => None,
     }
 }
