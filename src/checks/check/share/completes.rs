@@ -5,9 +5,6 @@
 //! stalled, and neither is a group that is waiting for a lock to expire.
 //!
 //! The check fails if a share partition is stalled at the end of a quiet period in which the cluster converged (see `converges`).
-//! The check also fails as soon as a consumer withholds an acquired record from its application, or drops an acknowledgment without
-//! reporting an error. The record's lock would then expire, which uses up a delivery and hides the stall.
-//!
 //! The check is not exercised unless a share partition had finished all of its records by the end of the run. Only the
 //! share consumers of a scenario count, because the state of an external application is unknown.
 
@@ -16,7 +13,6 @@ use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::shared::ledger::PartitionLedger;
 use super::super::{CheckResult, Claim, Place, ViolationKind};
-use super::members::handled;
 use super::{ObservedSharePartition, Subscriber};
 use tribunal_model::event::{Fact, NetworkFact, SHARE_STATE_TOPIC, ShareFact, WorldFact};
 use tribunal_model::ids::{Offset, ProcessId};
@@ -118,32 +114,6 @@ impl Check for ShareCompletes {
             }
             Fact::Network(_) => self.has_denials = true,
             _ => self.count_finished(shared),
-        }
-    }
-
-    fn precedes(fact: &Fact) -> bool {
-        use ShareFact::{ShareAcknowledgmentSucceeded, ShareRecordFailed, ShareRecordProcessed};
-        matches!(fact, Fact::Share(ShareRecordProcessed { .. } | ShareRecordFailed { .. } | ShareAcknowledgmentSucceeded { .. }))
-    }
-
-    fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-        let Fact::Share(fact) = &ctx.event.fact else { return };
-        let Some((group, partition)) = fact.share_partition() else { return };
-        let work = shared.shares.partition(group, partition).and_then(|known| known.members.get(&ctx.event.process));
-        let (Some(work), Some(ledger)) = (work, shared.ledger.partition(partition)) else { return };
-        let (found, kind, what) = if let ShareFact::ShareAcknowledgmentSucceeded { ranges, .. } = fact {
-            (
-                work.dropped_acknowledgment(ranges),
-                "dropped-acknowledgment",
-                "was not acknowledged, and its holder reported no error",
-            )
-        } else {
-            let dropped = handled(fact).and_then(|next| work.dropped_record(next, ledger));
-            (dropped, "dropped-record", "was acquired, but its holder did not pass it to the application")
-        };
-        if let Some(offset) = found {
-            let detail = format!("in share group {group}, {} {what}", ctx.names.place(partition, offset));
-            self.finding.violate(ctx, ViolationKind(kind), Some(Place::new(partition, offset)), detail);
         }
     }
 
