@@ -96,6 +96,23 @@ const LEADERLESS: &str = r#"profile = "kafka"
 "#;
 
 #[test]
+fn a_share_group_that_stalls_at_a_partition_without_a_leader_names_the_known_bug() {
+    let outcome = run(&format!(
+        r#"duration = "400s"
+        {LEADERLESS}
+        producers = [{{ id = "shop", topic = "orders", send = [{{ at = "10s", value = "a pot" }}] }}]
+        [[consumers]]
+        id = "w"
+        share-group = "workers"
+        topics = ["orders"]
+        start = "60s"
+        group-config = {{ "share.auto.offset.reset" = "earliest" }}"#
+    ));
+    let check = outcome.check("share-completes").expect("the check exists");
+    assert_eq!((check.status, check.known), (Status::NotPromised, Some(KafkaFault::NoEligibleLeader)));
+}
+
+#[test]
 fn a_partition_without_a_leader_does_not_converge_while_its_replicas_are_up() {
     // The shorter run ends before a quiet period has passed.
     for duration in ["400s", "60s"] {

@@ -200,3 +200,13 @@ fn group_settings_are_validated_as_in_kafka() {
         assert!(message.ends_with(expected) && message.is_empty() == expected.is_empty(), "{key}={value}: {message}");
     }
 }
+
+#[test]
+fn a_new_group_coordinator_waits_before_it_repeats_an_unfinished_initialization() {
+    let scenario = Scenario::embedded("found/late-share-initialization").expect("the scenario is built in").expect("it is valid");
+    let outcome = Trial::of(&scenario).run(scenario.seed);
+    let requests = outcome.events().iter().filter(|event| matches!(event.fact, Fact::Share(ShareFact::ShareStateRequested { .. })));
+    let seconds: Vec<u64> = requests.map(|event| event.at.0 / 1_000_000).collect();
+    // The first coordinator pauses at 2 s, and its successor is elected about 9 s later. The retry interval is 30 s.
+    assert!(matches!(seconds[..], [1, 39..=50]), "{seconds:?}");
+}

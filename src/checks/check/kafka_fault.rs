@@ -3,7 +3,7 @@
 //!
 //! A check that encounters a known bug reports the bug without failing the run. The check's status is `not-promised`, unless the
 //! scenario's expectation names the check. Before a check attributes a violation to a known bug, it must verify all preconditions
-//! of that bug, so that other bugs are not masked.
+//! of that bug, so that other bugs are not masked. If [`KafkaFault::LateIsrChange`] loses a committed record, the run still fails.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -48,6 +48,12 @@ pub enum KafkaFault {
     /// A retried write moved the stored start offset of a share partition backward. The share coordinator had already discarded the
     /// state of the records in between, so the next partition leader delivered them again.
     StaleShareWrite,
+    /// A request to initialize a share partition arrived after a repeated request had succeeded, and discarded the group's stored
+    /// state. The next partition leader applied `share.auto.offset.reset` again.
+    LateShareInitialization,
+    /// The controller applied a delayed AlterPartition request after it had rejected the retry. The leader had already stopped
+    /// waiting for the replica that the request adds to the ISR.
+    LateIsrChange,
 }
 
 impl KafkaFault {
@@ -67,6 +73,8 @@ impl KafkaFault {
         Self::LostDowngradeRebalance,
         Self::RemovedLeader,
         Self::StaleShareWrite,
+        Self::LateShareInitialization,
+        Self::LateIsrChange,
     ];
 
     /// Returns the name of the scenario that demonstrates the bug, in the form that `tribunal run` accepts.
@@ -87,6 +95,8 @@ impl KafkaFault {
             Self::LostDowngradeRebalance => "found/downgrade-loses-one",
             Self::RemovedLeader => "found/removed-leader",
             Self::StaleShareWrite => "found/stale-share-write",
+            Self::LateShareInitialization => "found/late-share-initialization",
+            Self::LateIsrChange => "found/late-isr-change",
         }
     }
 
@@ -97,6 +107,12 @@ impl KafkaFault {
                 "the quorum leader resigned while it was being removed from the voters, and no new leader was elected"
             }
             Self::StaleShareWrite => "a retried write moved a share group's start offset backward, so records were delivered again",
+            Self::LateShareInitialization => {
+                "a request to initialize a share partition arrived late and discarded its stored state"
+            }
+            Self::LateIsrChange => {
+                "a late request added a replica to the ISR after the leader had stopped waiting for that replica"
+            }
             Self::TwoOwners => "a topic was recreated, and two members temporarily read the same partition",
             Self::SkippedAtFirst => "a topic was recreated, and a consumer group skipped its first records",
             Self::AnyFirstSequence => "a new leader accepted a producer's later batch before the earlier batches",

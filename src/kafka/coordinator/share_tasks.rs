@@ -16,7 +16,7 @@ use super::share::key_of;
 use super::writes::OnCommit;
 use crate::replica::Partition;
 use tribunal_model::error::ErrorCode;
-use tribunal_model::event::GroupId;
+use tribunal_model::event::{GroupId, ShareFact};
 use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::protocol::{
     DeleteShareGroupStateRequest, InitializeShareGroupStateRequest, NamedPartition, Request, Response, SharePartitionKey,
@@ -94,6 +94,14 @@ impl GroupCoordinator {
             self.reply_when_committed(shard_id, reply, ctx);
         }
         Ok(())
+    }
+
+    /// Passes a task that changes the state of share partitions to the broker, after the group's records have been committed.
+    pub(super) fn queue_share_task(&mut self, task: ShareTask, ctx: &mut CoordinatorContext<'_, '_>) {
+        for SharePartitionKey { group, partition } in task.requests.iter().filter_map(key_of).cloned() {
+            ctx.emit(ShareFact::ShareStateRequested { group, partition, is_by_operator: task.reply.is_some() });
+        }
+        self.share_tasks.push(task);
     }
 
     /// Continues the operation that started a task. `responses` has one entry for each request of the task.

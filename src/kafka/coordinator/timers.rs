@@ -173,11 +173,14 @@ impl GroupCoordinator {
     /// not record the time that elapsed on the previous coordinator.
     pub(super) fn start_timers(&mut self, shard_id: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         let (mut classic, mut consumer, mut share) = (Vec::new(), Vec::new(), Vec::new());
-        for (id, group) in &self.shard_mut(shard_id).groups {
+        for (id, group) in self.shard_mut(shard_id).groups.iter_mut() {
             match group {
                 Group::Classic(group) => classic.push((id.clone(), group.timers_after_load())),
                 Group::Consumer(group) => consumer.push((id.clone(), group.timers_after_load(ctx.environment(id)))),
-                Group::Share(group) => share.extend(group.members.keys().map(|member| (id.clone(), member.clone()))),
+                Group::Share(group) => {
+                    group.postpone_initializations(ctx.mono());
+                    share.extend(group.members.keys().map(|member| (id.clone(), member.clone())));
+                }
             }
         }
         for (id, member) in share {

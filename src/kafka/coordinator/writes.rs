@@ -267,7 +267,7 @@ impl GroupCoordinator {
                 }
             }
             OnCommit::Transaction { producer, is_commit } => self.settle_offsets(write.partition, producer, is_commit, ctx),
-            OnCommit::ShareTask(task) => self.share_tasks.push(*task),
+            OnCommit::ShareTask(task) => self.queue_share_task(*task, ctx),
         }
     }
 

@@ -200,7 +200,8 @@ impl Partition {
 
     fn handle_refusal(&mut self, code: ErrorCode, cx: &mut Context<'_>) -> Answered {
         let Role::Leader(leader) = &mut self.role else { return Answered::default() };
-        // Only INELIGIBLE_REPLICA guarantees that the controller's state is unchanged.
+        // Only INELIGIBLE_REPLICA shows that the controller's state is unchanged. As in Kafka, the leader does not consider that an
+        // earlier attempt can still arrive (see `scenarios/found/late-isr-change.toml`).
         let is_unchanged = code == ErrorCode::IneligibleReplica;
         // After the errors listed below, the leader learns the partition's new state from the metadata log. Until the new state
         // arrives, the leader keeps including the proposed ISR members when it computes the high watermark.

@@ -71,8 +71,9 @@ facts! {
         /// A member extended its lock on records by `lock`.
         [1013] LocksRenewed { group: GroupId, partition: TopicPartition, member: MemberId, first: Offset, last: Offset, lock: Duration }
             Change "renews the lock of {member} on {offsets} of {partition}" (offsets = range_text(*first, *last))
-        /// A partition leader rejected a member's acknowledgments or could not store them.
-        [1014] AcknowledgmentRefused { group: GroupId, partition: TopicPartition, member: MemberId, code: ErrorCode }
+        /// A partition leader rejected a member's acknowledgments or could not store them. If the leader rejected them without a write,
+        /// `ranges` has the first and the last offset of each one.
+        [1014] AcknowledgmentRefused { group: GroupId, partition: TopicPartition, member: MemberId, code: ErrorCode, ranges: Arc<Vec<(Offset, Offset)>> }
             Refused "rejects acknowledgments from {member} for {partition}: {code}"
         /// The start offset of a share partition advanced. If `is_log_start` is set, the earlier records were deleted from the log.
         /// Otherwise, they are all acknowledged or archived.
@@ -80,8 +81,8 @@ facts! {
             Change "advances the start offset of share group {group} in {partition} to {offset}{why}"
             (why = if *is_log_start { ", because the earlier records were deleted" } else { "" })
             beat(*is_log_start)
-        /// A share consumer subscribed to topics.
-        [1016] ShareSubscribed { group: GroupId, topics: Arc<Vec<String>> }
+        /// A share consumer subscribed to topics. `record_limit` is the maximum size of a poll with `share.acquire.mode=record_limit`.
+        [1016] ShareSubscribed { group: GroupId, topics: Arc<Vec<String>>, record_limit: Option<u32> }
             Change "subscribes to {topics} as a member of share group {group}" (topics = topics.join(", "))
         /// A share consumer's poll returned records, and its application started to process them.
         [1017] ShareRecordsPolled { group: GroupId, records: u32 }
@@ -119,6 +120,16 @@ facts! {
         [1025] ShareAcknowledgmentSucceeded { group: GroupId, partition: TopicPartition, ranges: Arc<Vec<(Offset, Offset)>> }
             Received "has acknowledged {offsets} of {partition}" (offsets = listed(ranges, |(first, last)| range_text(*first, *last)))
             beat(false)
+        /// A partition leader ended a member's share session, and must release the records of this partition that the member holds.
+        [1026] ShareSessionClosed { group: GroupId, partition: TopicPartition, member: MemberId }
+            Change "closes the share session of {member} for {partition}"
+            beat(false)
+        /// The group coordinator started to initialize or delete the state of a share partition. It retries its request until the
+        /// share coordinator responds, even if it is no longer the group coordinator.
+        [1027] ShareStateRequested { group: GroupId, partition: TopicPartition, is_by_operator: bool }
+            Sent "asks the share coordinator to {action} the state of share group {group} for {partition}"
+            (action = if *is_by_operator { "reset" } else { "initialize" })
+            beat(false)
     }
 }
 
@@ -142,6 +153,7 @@ impl ShareFact {
     pub fn share_partition(&self) -> Option<(&GroupId, TopicPartition)> {
         match self {
             Self::ShareStateInitialized { group, partition, .. }
+            | Self::ShareStateRequested { group, partition, .. }
             | Self::ShareStateStored { group, partition, .. }
             | Self::ShareStateDeleted { group, partition, .. }
             | Self::SharePartitionLoaded { group, partition, .. }
@@ -151,6 +163,7 @@ impl ShareFact {
             | Self::SettlingStarted { group, partition, .. }
             | Self::SettlingFailed { group, partition, .. }
             | Self::ShareStartOffsetMovedBack { group, partition, .. }
+            | Self::ShareSessionClosed { group, partition, .. }
             | Self::LocksRenewed { group, partition, .. }
             | Self::AcknowledgmentRefused { group, partition, .. }
             | Self::ShareStartOffsetAdvanced { group, partition, .. }

@@ -59,7 +59,7 @@ pub(super) fn of_run(evidence: &RunEvidence<'_>) -> Vec<Doubt> {
         let group = account.share_groups.iter().find(|group| group.name == name).cloned().unwrap_or_default();
         if let open @ 1.. = group.unacknowledged + group.undelivered {
             doubts.push((Allowance::Unread, format!("share group {name} left {} unacknowledged", counted(open, "record"))));
-        } else if counts.acked > 0 && group.accepted + group.rejected + group.exhausted + group.deleted == 0 {
+        } else if counts.acked > 0 && group.accepted + group.rejected + group.exhausted + group.deleted + group.skipped == 0 {
             doubts.push((Allowance::Idle, format!("share group {name} received no record{}", unmet_replication(scenario))));
         }
     }

@@ -25,7 +25,7 @@ impl Verdict {
             self.failures.extend(skip_failure(group, &skipped));
         }
         for group in &account.share_groups {
-            self.skipped_records += group.exhausted + group.deleted;
+            self.skipped_records += group.exhausted + group.deleted + group.skipped;
             self.failures.extend(share_skip_failure(group));
         }
         if let Some((factor, brokers)) = account.missing_share_state {
@@ -62,10 +62,11 @@ fn total(skipped: &[&Skipped]) -> u64 {
 /// Returns a failure if a share group lost records that no member had accepted or rejected.
 fn share_skip_failure(group: &ShareGroupAccount) -> Option<FailureReason> {
     let name = &group.name;
-    let summary = match (group.exhausted, group.deleted) {
-        (0, 0) => return None,
-        (0, deleted) => format!("share group {name} skipped {} that the log no longer had", counted(deleted, "record")),
-        (exhausted, _) => format!("share group {name} archived {} at the delivery count limit", counted(exhausted, "record")),
+    let summary = match (group.exhausted, group.deleted, group.skipped) {
+        (0, 0, 0) => return None,
+        (0, 0, skipped) => format!("share group {name} skipped {} when its start offset was reset", counted(skipped, "record")),
+        (0, deleted, _) => format!("share group {name} skipped {} that the log no longer had", counted(deleted, "record")),
+        (exhausted, ..) => format!("share group {name} archived {} at the delivery count limit", counted(exhausted, "record")),
     };
     Some(FailureReason::new(SKIPPED, FailureKind::SkippedRecords, summary.clone()).with_detail(summary).about(name))
 }

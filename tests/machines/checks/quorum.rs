@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use super::testing::{Cluster, NOTHING, ORDERS, PRODUCER, b, k, named, segment, set, voter};
 use tribunal::check::loss::Verdict;
-use tribunal::check::{Promises, Status};
+use tribunal::check::{KafkaFault, Promises, Status};
 use tribunal::config::{Switch, Variants};
+use tribunal::error::ErrorCode;
 use tribunal::event::{
     Acks, ClientFact, ControllerFact, CrashKind, DiskFault, LogFact, PartitionFacts, QuorumRole, RaftFact, TruncationReason,
     VoterSetFacts, WorldFact,
@@ -294,6 +295,31 @@ fn a_leader_with_a_later_version_than_was_reported_is_not_judged_by_the_earlier_
     cluster.partition_epoch -= 1;
     cluster.adopt_isr();
     assert_eq!(cluster.violated(), ["replication-quorum-superset"]);
+}
+
+#[test]
+fn an_unexpected_isr_member_is_a_known_bug_only_after_a_rejected_proposal_for_it_in_the_same_partition_epoch() {
+    let result = |proposed: u16, is_rejected: bool, is_outdated: bool| {
+        let mut cluster = Cluster::new();
+        cluster.isr = vec![1];
+        cluster.change_isr();
+        cluster.propose(proposed);
+        if is_rejected {
+            let (leader, code) = (BrokerId(1), ErrorCode::IneligibleReplica);
+            cluster.push(k(1), ControllerFact::AlterPartitionRefused { partition: ORDERS, leader, code });
+        }
+        cluster.adopt_isr();
+        if is_outdated {
+            cluster.change_isr();
+        }
+        cluster.isr = vec![1, 3];
+        cluster.change_partition(Some(1));
+        (cluster.violated(), named(&cluster.judge(Promises::default()), "replication-quorum-superset").known)
+    };
+    assert_eq!(result(3, true, false), (vec![], Some(KafkaFault::LateIsrChange)));
+    for other in [result(2, true, false), result(3, false, false), result(3, true, true)] {
+        assert_eq!(other, (vec!["replication-quorum-superset"], None));
+    }
 }
 
 #[test]

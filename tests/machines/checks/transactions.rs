@@ -275,13 +275,17 @@ fn what_a_deposed_coordinator_reports_late_does_not_count() {
 #[test]
 fn a_read_committed_share_group_receives_only_committed_records() {
     for outcome in [None, Some(false), Some(true)] {
-        for is_read_committed in [false, true] {
+        for (is_configured, is_reported) in [(false, false), (false, true), (true, false)] {
             let mut cluster = Cluster::new();
+            if is_configured {
+                super::shares::settings::configure(&mut cluster, "share.isolation.level", "read_committed");
+            }
             cluster.send_in_transaction(2);
             if let Some(is_committed) = outcome {
                 cluster.mark(is_committed);
             }
-            cluster.push(b(1), super::shares::acquired("a", 0, 1, is_read_committed));
+            cluster.push(b(1), super::shares::acquired("a", 0, 1, is_reported));
+            let is_read_committed = is_configured || is_reported;
             assert_eq!(cluster.anomalies().contains(&"read-committed"), is_read_committed && outcome != Some(true));
         }
     }

@@ -159,6 +159,8 @@ fn of_share_group(group: &ShareGroupAccount) -> Value {
         "accepted": group.accepted,
         "rejected": group.rejected,
         "exhausted": group.exhausted,
+        "deleted": group.deleted,
+        "skipped": group.skipped,
         "redelivered": group.redelivered,
         "processed_twice": group.processed_twice,
         "unacknowledged": group.unacknowledged,

@@ -18,6 +18,8 @@ pub struct ShareGroupAccount {
     pub exhausted: u64,
     /// The number of records that were deleted from the log before the group had acknowledged or archived them.
     pub deleted: u64,
+    /// The number of records that were never delivered because a leader applied `share.auto.offset.reset` a second time.
+    pub skipped: u64,
     /// The number of records that were delivered again although their previous holder had not released them. An application may
     /// have processed these records twice.
     pub redelivered: u64,
@@ -41,6 +43,7 @@ impl ShareGroupAccount {
             repeated,
             (self.exhausted, "archived at the delivery count limit"),
             (self.deleted, "deleted from the log without an acknowledgment"),
+            (self.skipped, "skipped when a leader applied share.auto.offset.reset again"),
             (self.rejected, "rejected"),
             (self.unacknowledged, "delivered but never acknowledged"),
             (self.undelivered, "never delivered"),
@@ -69,6 +72,8 @@ pub(super) fn report(state: &SharedState) -> Vec<ShareGroupAccount> {
         let is_open =
             |offset: &Offset| ![&outcomes.accepted, &outcomes.rejected, &outcomes.exhausted].iter().any(|it| it.contains(*offset));
         account.deleted += outcomes.deleted.iter().filter(is_record).filter(is_open).count() as u64;
+        let is_undelivered = |offset: &Offset| !outcomes.delivered.contains(*offset);
+        account.skipped += outcomes.skipped.iter().filter(is_record).filter(is_undelivered).count() as u64;
         account.redelivered += records(&outcomes.repeated);
         account.processed_twice += records(&outcomes.processed_again);
         if !ledger.is_deleted {

@@ -83,7 +83,8 @@ impl Check for OffsetOrder {
             (Err(disorder), Some(ledger)) => {
                 let is_promised = is_promised && !shared.sends.has_moved(producer, disorder);
                 let fault = shared.sends.has_restarted(partition).then_some(KafkaFault::StoredTwice);
-                let fault = shared.reused_sequence(partition, record).or(fault);
+                let overtaken = shared.sends.has_resent_after_later(producer, partition).then_some(KafkaFault::AnyFirstSequence);
+                let fault = shared.reused_sequence(partition, record).or(overtaken).or(fault);
                 self.judge(ctx, ledger, disorder, is_promised, fault);
             }
         }

@@ -26,6 +26,9 @@ pub(in crate::check) struct ClientSends {
     /// The producer and partition of each out-of-order batch that was abandoned or overtaken. Such a producer resends all pending
     /// batches in a new epoch.
     restarted: SortedSet<(ProcessId, TopicPartition)>,
+    /// The producer and partition of each batch that was rejected because the producer's first stored batch had overtaken it, and
+    /// that the producer resends in a new epoch.
+    resent_after_later: SortedSet<(ProcessId, TopicPartition)>,
     /// The producer and partition of each transactional batch that was abandoned with an unknown outcome. The value is whether the
     /// producer still uses the epoch of that batch.
     renumbered: SortedMap<(ProcessId, TopicPartition), bool>,
@@ -257,6 +260,9 @@ impl ClientSends {
     pub(in crate::check) fn begin_epoch(&mut self, producer: ProcessId, ledger: &Ledger) {
         self.renumbered.iter_mut().filter(|((of, _), _)| *of == producer).for_each(|(_, is_current)| *is_current = false);
         let lanes = self.lanes.iter().filter(|((of, _), _)| *of == producer);
+        let rejected =
+            lanes.clone().filter(|(lane, sends)| self.out_of_order.contains(lane) && sends.has_pending_before_acknowledged());
+        self.resent_after_later.extend(rejected.map(|(lane, _)| *lane));
         let overtaken =
             lanes.filter(|((_, partition), sends)| ledger.partition(*partition).is_some_and(|ledger| sends.is_overtaken(ledger)));
         for lane in overtaken.map(|(lane, _)| *lane).collect::<Vec<_>>() {
@@ -323,6 +329,12 @@ impl ClientSends {
         self.restarted.iter().any(|(_, restarted)| *restarted == partition)
     }
 
+    /// Returns whether a leader accepted a later batch as the producer's first one, and the producer has resent the earlier batches
+    /// in a new epoch.
+    pub(in crate::check) fn has_resent_after_later(&self, producer: ProcessId, partition: TopicPartition) -> bool {
+        self.resent_after_later.contains(&(producer, partition))
+    }
+
     /// Allows every pending send to the partition to be stored twice.
     fn repeat_open_in(&mut self, partition: TopicPartition) {
         for (_, lane) in self.lanes.iter().filter(|((_, of), _)| *of == partition) {
@@ -362,6 +374,12 @@ impl PartitionSends {
             let mut stored = (from.0..copy.end().0).filter_map(|offset| ledger.entry(copy, Offset(offset)));
             stored.find(|entry| entry.digest == *first || later.contains(&entry.digest)).is_some_and(|entry| entry.digest != *first)
         })
+    }
+
+    /// Returns whether there are acknowledged sends, and a pending send precedes all of them.
+    fn has_pending_before_acknowledged(&self) -> bool {
+        let first_pending = self.sends.get(self.first_open);
+        first_pending.zip(self.acknowledged.first()).is_some_and(|((pending, _), acked)| *pending < acked.send)
     }
 
     fn close(&mut self, send: SendId) -> bool {

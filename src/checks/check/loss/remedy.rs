@@ -3,6 +3,7 @@
 use super::Suggestion;
 use super::removal::{CopyRemoval, DiskHistory};
 use super::story::LossStory;
+use crate::check::KafkaFault;
 use crate::trace::Names;
 use tribunal_model::event::{Acks, TruncationReason};
 use tribunal_model::ids::ProcessId;
@@ -43,6 +44,9 @@ pub(super) fn cause(story: &LossStory<'_>, names: &Names) -> String {
             return format!("Disk failures destroyed the record on {destroyed} of the {holders} replicas that had it.");
         }
         () if lost_unflushed_data(story) => "The replicas lost power before they had flushed the record to disk.",
+        () if story.was_isr_change_late => {
+            "A late AlterPartition request added a replica without the record to the ISR, and that replica became the leader."
+        }
         () => "A replica that did not have the record became the leader.",
     }
     .to_owned()
@@ -105,6 +109,11 @@ pub(super) fn without_settings(story: &LossStory<'_>) -> String {
          min.insync.replicas to match."
     } else if story.replicas < 2 {
         "No setting prevents this loss. Create the topic with a higher replication factor."
+    } else if story.was_isr_change_late {
+        return format!(
+            "No setting prevents this loss. It is a known bug in Apache Kafka ({}).",
+            KafkaFault::LateIsrChange.story()
+        );
     } else {
         "The current settings should have prevented this loss, so this is a bug in the simulator or in the check."
     }

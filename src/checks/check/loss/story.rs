@@ -13,6 +13,7 @@ use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
 use crate::trace::Names;
 use crate::trace::keys::escaped;
+use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
     Acks, ClientFact, ControllerFact, CrashKind, DiskFault, Event, Fact, LogFact, PartitionFacts, RecoveryFacts, ReplicaFact,
     SentRecord, WorldFact,
@@ -45,6 +46,8 @@ pub(super) struct LossStory<'a> {
     pub(super) now: LeaderNow,
     pub(super) was_committed: bool,
     pub(super) was_unclean: bool,
+    /// Whether a replica without the record joined the ISR through a request whose retry the controller had rejected.
+    pub(super) was_isr_change_late: bool,
     /// Whether other replicas still had the record at `doomed_at`.
     pub(super) was_elsewhere: bool,
     /// Whether the controller tracks eligible leader replicas (KIP-966).
@@ -134,6 +137,7 @@ impl<'a> LossStory<'a> {
             now: fold.leader_now(events),
             was_committed: fold.was_committed,
             was_unclean: fold.was_unclean,
+            was_isr_change_late: fold.was_isr_change_late,
             was_elsewhere,
             has_eligible_leaders: fold.has_eligible_leaders,
             replicas: facts.map_or(fold.ledger.copies().len(), |facts| facts.replicas.len()),
@@ -181,6 +185,9 @@ pub(super) struct Fold {
     is_acknowledged: bool,
     was_committed: bool,
     was_unclean: bool,
+    /// Whether the controller has rejected the latest proposal with INELIGIBLE_REPLICA in the current partition epoch.
+    is_proposal_rejected: bool,
+    was_isr_change_late: bool,
     has_eligible_leaders: bool,
     disks: SortedMap<ProcessId, DiskHistory>,
     /// The servers that lost their disks in a crash and have not restarted, each with the step of the crash.
@@ -203,6 +210,8 @@ impl Fold {
             is_acknowledged: false,
             was_committed: false,
             was_unclean: false,
+            is_proposal_rejected: false,
+            was_isr_change_late: false,
             has_eligible_leaders: false,
             disks: SortedMap::new(),
             lost_disks: SortedMap::new(),
@@ -228,6 +237,12 @@ impl Fold {
             }
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) if self.is_mine(*partition) => {
                 self.change(now);
+            }
+            Fact::Replica(ReplicaFact::IsrProposed { partition, .. }) if self.is_mine(*partition) => {
+                self.is_proposal_rejected = false;
+            }
+            Fact::Controller(ControllerFact::AlterPartitionRefused { partition, code, .. }) if self.is_mine(*partition) => {
+                self.is_proposal_rejected |= *code == ErrorCode::IneligibleReplica;
             }
             Fact::Controller(ControllerFact::LeaderElected { partition, clean, leader, epoch, .. }) if self.is_mine(*partition) => {
                 // An election before the acknowledgment cannot have caused the loss.
@@ -345,6 +360,11 @@ impl Fold {
     fn change(&mut self, now: &Arc<PartitionFacts>) {
         self.has_eligible_leaders |= !now.elr.is_empty();
         if self.ledger.facts.as_ref().is_none_or(|known| known.partition_epoch < now.partition_epoch) {
+            let is_same_leader = self.ledger.facts.as_ref().is_some_and(|known| known.epoch == now.epoch);
+            if std::mem::take(&mut self.is_proposal_rejected) && is_same_leader && self.was_committed {
+                let mut added = now.isr.iter().filter(|broker| !self.ledger.isr().contains(*broker));
+                self.was_isr_change_late |= added.any(|broker| !self.has(ProcessId::Broker(broker)));
+            }
             self.ledger.change(Arc::clone(now));
         }
     }

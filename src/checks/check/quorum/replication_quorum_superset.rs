@@ -12,6 +12,9 @@
 //! * The leader drops an ISR member at an `IsrAdopted` event without having a newer partition epoch than the controller.
 //! * The leader advances the high watermark (`HighWatermarkAdvanced`) without waiting for an eligible leader replica.
 //!
+//! In a known Apache Kafka bug, the controller applies a delayed request after it has rejected the retry with INELIGIBLE_REPLICA
+//! ([`KafkaFault::LateIsrChange`]). Only this check names that bug. If the new ISR member lacks committed records, other checks fail.
+//!
 //! No other check fails at the same event, but `strong-isr` and `committed-kept` may fail once the high watermark advances.
 //!
 //! The check is not exercised if no broker was the leader of a current epoch.
@@ -22,14 +25,28 @@ use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::{CheckResult, Claim, ViolationKind};
-use tribunal_model::event::{Fact, ReplicaFact};
-use tribunal_model::ids::{BrokerSet, Offset};
+use crate::check::{CheckResult, Claim, KafkaFault, ViolationKind};
+use tribunal_model::error::ErrorCode;
+use tribunal_model::event::{ControllerFact, Fact, ReplicaFact};
+use tribunal_model::ids::{BrokerId, BrokerSet, Offset, PartitionEpoch, ProcessId, TopicPartition};
+use tribunal_model::sorted::SortedMap;
 
 #[derive(Clone, Debug, Default)]
-pub(in crate::check) struct ReplicationQuorumSuperset(Finding);
+pub(in crate::check) struct ReplicationQuorumSuperset {
+    finding: Finding,
+    /// The partition epoch in which the controller last rejected a proposal to add each replica to the ISR.
+    rejected: SortedMap<(TopicPartition, BrokerId), PartitionEpoch>,
+}
 
 impl ReplicationQuorumSuperset {
+    fn note_rejection(&mut self, ledger: &PartitionLedger, leader: BrokerId) {
+        let proposal = ledger.copy(ProcessId::Broker(leader)).and_then(|copy| copy.quorum.proposed);
+        let (Some(facts), Some((proposed, _))) = (&ledger.facts, proposal) else { return };
+        for broker in proposed.iter().filter(|broker| !facts.isr.contains(*broker)) {
+            self.rejected.insert((ledger.partition, broker), facts.partition_epoch);
+        }
+    }
+
     fn judge_isr(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
         self.require(ctx, ledger, ledger.isr(), "in the ISR");
     }
@@ -44,15 +61,23 @@ impl ReplicationQuorumSuperset {
 
     fn require(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, wanted: BrokerSet, role: &str) {
         let Some(facts) = &ledger.facts else { return };
-        if self.0.is_violated() {
+        if self.finding.is_violated() {
             return;
         }
         let Some(leader) = ledger.copies().iter().find(|copy| copy.leads == Some(facts.epoch)) else { return };
         if leader.quorum.partition_epoch.is_some_and(|known| known > facts.partition_epoch) {
             return; // The controller that committed the newer version crashed before emitting its event.
         }
-        self.0.judge();
-        let Some(missing) = wanted.iter().find(|broker| !leader.quorum.maximal.contains(*broker)) else { return };
+        self.finding.judge();
+        // The bug applies only until the leader learns of the change that followed the rejection.
+        let is_late = |broker: &BrokerId| {
+            let rejected_in = self.rejected.get(&(ledger.partition, *broker)).copied();
+            rejected_in.is_some() && rejected_in == leader.quorum.partition_epoch
+        };
+        let Some(missing) = wanted.iter().filter(|broker| !leader.quorum.maximal.contains(*broker)).min_by_key(is_late) else {
+            return;
+        };
+        let fault = is_late(&missing).then_some(KafkaFault::LateIsrChange);
         let detail = format!(
             "{}: {missing} is {role} (ISR {}, ELR {}), but leader {} in epoch {} waits only for {}",
             ctx.names.partition(ledger.partition),
@@ -62,7 +87,7 @@ impl ReplicationQuorumSuperset {
             facts.epoch.0,
             leader.quorum.maximal,
         );
-        self.0.violate(ctx, ViolationKind("replica-not-awaited"), Some(ledger.place(Offset::ZERO)), detail);
+        self.finding.violate_unless(ctx, fault, ViolationKind("replica-not-awaited"), Some(ledger.place(Offset::ZERO)), detail);
     }
 }
 
@@ -76,14 +101,24 @@ impl Check for ReplicationQuorumSuperset {
     };
 
     fn observes(fact: &Fact) -> bool {
-        matches!(fact, Fact::Replica(ReplicaFact::IsrProposed { .. } | ReplicaFact::IsrAdopted { .. }))
+        matches!(
+            fact,
+            Fact::Replica(ReplicaFact::IsrProposed { .. } | ReplicaFact::IsrAdopted { .. })
+                | Fact::Controller(ControllerFact::AlterPartitionRefused { code: ErrorCode::IneligibleReplica, .. })
+        )
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-        if let Fact::Replica(ReplicaFact::IsrProposed { partition, .. } | ReplicaFact::IsrAdopted { partition, .. }) =
-            &ctx.event.fact
-        {
-            self.judge_isr(ctx, shared.ledger.of(*partition));
+        match &ctx.event.fact {
+            Fact::Replica(ReplicaFact::IsrProposed { partition, .. } | ReplicaFact::IsrAdopted { partition, .. }) => {
+                self.judge_isr(ctx, shared.ledger.of(*partition));
+            }
+            Fact::Controller(ControllerFact::AlterPartitionRefused { partition, leader, .. }) => {
+                if let Some(ledger) = shared.ledger.partition(*partition) {
+                    self.note_rejection(ledger, *leader);
+                }
+            }
+            _ => {}
         }
     }
 
@@ -97,6 +132,6 @@ impl Check for ReplicationQuorumSuperset {
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
     }
 }

@@ -5,6 +5,10 @@
 //! stalled, and neither is a group that is waiting for a lock to expire.
 //!
 //! The check fails if a share partition is stalled at the end of a quiet period in which the cluster converged (see `converges`).
+//! If a known Kafka bug has left the partition or a coordinator without a leader, the check reports that bug.
+//! The check also fails as soon as a consumer withholds an acquired record from its application, or drops an acknowledgment without
+//! reporting an error. The record's lock would then expire, which uses up a delivery and hides the stall.
+//!
 //! The check is not exercised unless a share partition had finished all of its records by the end of the run. Only the
 //! share consumers of a scenario count, because the state of an external application is unknown.
 
@@ -12,9 +16,11 @@ use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::shared::ledger::PartitionLedger;
+use super::super::shared::unsettled::why_leaderless;
 use super::super::{CheckResult, Claim, Place, ViolationKind};
+use super::members::handled;
 use super::{ObservedSharePartition, Subscriber};
-use tribunal_model::event::{Fact, NetworkFact, SHARE_STATE_TOPIC, ShareFact, WorldFact};
+use tribunal_model::event::{Fact, NetworkFact, OFFSETS_TOPIC, SHARE_STATE_TOPIC, ShareFact, WorldFact};
 use tribunal_model::ids::{Offset, ProcessId};
 use tribunal_model::time::{Duration, Instant};
 
@@ -58,6 +64,10 @@ impl ShareCompletes {
         if is_recent(self.locked_until) || shared.ledger.data_partitions().any(is_down) {
             return;
         }
+        let is_internal =
+            |ledger: &&PartitionLedger| [OFFSETS_TOPIC, SHARE_STATE_TOPIC].contains(&&*shared.names.topic(ledger.partition.topic));
+        let no_coordinator =
+            shared.ledger.data_partitions().filter(is_internal).find_map(|ledger| why_leaderless(ledger, &shared.live));
         let running = || shared.shares.subscribers.values();
         for subscriber in running() {
             if running().any(|other| other.group == subscriber.group && (other.unprocessed > 0 || is_recent(other.worked_at))) {
@@ -74,7 +84,9 @@ impl ShareCompletes {
                 });
                 let (record, cause) = (ctx.names.place(ledger.partition, offset), cause.unwrap_or_default());
                 let detail = format!("share group {} stopped making progress at {record}{cause}", subscriber.group);
-                self.finding.violate(ctx, ViolationKind("stalled"), Some(Place::new(ledger.partition, offset)), detail);
+                let fault = why_leaderless(ledger, &shared.live).or(no_coordinator);
+                let place = Place::new(ledger.partition, offset);
+                self.finding.violate_unless(ctx, fault, ViolationKind("stalled"), Some(place), detail);
             }
         }
     }
@@ -114,6 +126,32 @@ impl Check for ShareCompletes {
             }
             Fact::Network(_) => self.has_denials = true,
             _ => self.count_finished(shared),
+        }
+    }
+
+    fn precedes(fact: &Fact) -> bool {
+        use ShareFact::{ShareAcknowledgmentSucceeded, ShareRecordFailed, ShareRecordProcessed};
+        matches!(fact, Fact::Share(ShareRecordProcessed { .. } | ShareRecordFailed { .. } | ShareAcknowledgmentSucceeded { .. }))
+    }
+
+    fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
+        let Fact::Share(fact) = &ctx.event.fact else { return };
+        let Some((group, partition)) = fact.share_partition() else { return };
+        let work = shared.shares.partition(group, partition).and_then(|known| known.members.get(&ctx.event.process));
+        let (Some(work), Some(ledger)) = (work, shared.ledger.partition(partition)) else { return };
+        let (found, kind, what) = if let ShareFact::ShareAcknowledgmentSucceeded { ranges, .. } = fact {
+            (
+                work.dropped_acknowledgment(ranges),
+                "dropped-acknowledgment",
+                "was not acknowledged, and its holder reported no error",
+            )
+        } else {
+            let dropped = handled(fact).and_then(|next| work.dropped_record(next, ledger));
+            (dropped, "dropped-record", "was acquired, but its holder did not pass it to the application")
+        };
+        if let Some(offset) = found {
+            let detail = format!("in share group {group}, {} {what}", ctx.names.place(partition, offset));
+            self.finding.violate(ctx, ViolationKind(kind), Some(Place::new(partition, offset)), detail);
         }
     }
 

@@ -4,11 +4,14 @@
 //! share coordinator. A leader must not apply an acknowledgment, and a simulated member must not receive a successful response for it,
 //! before the share coordinator has stored it. A write from a replaced leader must fail once its successor has loaded the state.
 //!
+//! A record also must not be delivered more often than its limit allows. A new leader must therefore load the delivery counts that
+//! were stored. In addition, a record that a simulated member has accepted or rejected must not be released instead.
+//!
 //! A write can be stored although the leader reports it as failed, for example after a timeout. The member then receives an error, and
 //! the check allows that leader to deliver the record again.
 //!
-//! If a write moved the stored start offset backward over a record, the check reports that record's redelivery by the next leader as
-//! a known bug ([`KafkaFault::StaleShareWrite`]).
+//! If a write moved the stored start offset backward over a record, or a late initialization discarded the record's state, the check
+//! reports that record's redelivery by the next leader as a known bug ([`crate::check::KafkaFault`]).
 //!
 //! The check fails at the event that breaks one of these rules. The check is not exercised unless
 //! records were acquired after an acknowledgment had been stored. The guarantee depends on the durability of
@@ -16,10 +19,11 @@
 
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, KafkaFault, Place, ViolationKind};
-use super::{offsets, terminal_offsets};
+use super::super::{CheckResult, Claim, Place, ViolationKind};
+use super::{ObservedSharePartition, each_offset, offsets, terminal_offsets};
 use tribunal_model::event::{Fact, SettleReason, ShareFact};
 use tribunal_model::ids::Offset;
+use tribunal_model::protocol::StateBatch;
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct ShareNoRedelivery {
@@ -36,12 +40,15 @@ impl Check for ShareNoRedelivery {
     };
 
     fn precedes(fact: &Fact) -> bool {
+        use ShareFact::{RecordsAcquired, RecordsSettled, SettlingStarted, ShareAcknowledgmentSucceeded, SharePartitionLoaded};
         matches!(
             fact,
             Fact::Share(
-                ShareFact::RecordsAcquired { .. }
-                    | ShareFact::RecordsSettled { .. }
-                    | ShareFact::ShareAcknowledgmentSucceeded { .. }
+                RecordsAcquired { .. }
+                    | RecordsSettled { .. }
+                    | SettlingStarted { .. }
+                    | ShareAcknowledgmentSucceeded { .. }
+                    | SharePartitionLoaded { .. }
             )
         )
     }
@@ -56,33 +63,51 @@ impl Check for ShareNoRedelivery {
             (ShareFact::ShareAcknowledgmentSucceeded { ranges, .. }, _) => {
                 let mut acknowledged = ranges.iter().flat_map(|(first, last)| offsets(*first, *last));
                 let lost = acknowledged
-                    .find(|offset| known.start.is_some_and(|start| *offset >= start) && !known.stored.contains(*offset));
+                    .find(|offset| known.start.is_some_and(|start| *offset >= start) && !known.stored.terminal.contains(*offset));
                 lost.map(|offset| {
                     (offset, "not-stored", "was reported as acknowledged, but the share coordinator had not stored the change")
                 })
             }
             (ShareFact::RecordsAcquired { records, .. }, Some(leader)) => {
-                self.finding.judge_cases(u64::from(known.stored.first().is_some()));
+                self.finding.judge_cases(u64::from(known.stored.terminal.first().is_some()));
                 let acquired = records.iter().flat_map(|range| offsets(range.first, range.last));
-                let is_known = |offset: &Offset| known.forgotten.contains(*offset) && !leader.terminal.contains(*offset);
+                let known_bug = |offset: Offset| known.why_forgotten(offset).filter(|_| !leader.terminal.contains(offset));
                 let again = acquired.filter(|offset| leader.terminal.contains(*offset) || leader.stored_at_load.contains(*offset));
-                // Prefer a redelivery that the known bug does not explain.
-                let again = again.min_by_key(is_known);
-                fault = again.filter(is_known).map(|_| KafkaFault::StaleShareWrite);
+                // Prefer a redelivery that no known bug explains.
+                let again = again.min_by_key(|offset| known_bug(*offset));
+                fault = again.and_then(known_bug);
                 again.map(|offset| (offset, "redelivered", "was delivered again after it had been acknowledged or archived"))
             }
             // A reset discards the stored state, possibly while the response to a write is still in flight.
-            (ShareFact::RecordsSettled { why: SettleReason::Accepted | SettleReason::Rejected, batches, .. }, Some(leader))
-                if known.start.is_some() =>
+            (ShareFact::RecordsSettled { member, why, batches, .. }, Some(leader))
+                if known.start.is_some() && !member.is_empty() && *why != SettleReason::LockExpired =>
             {
-                let unstored = terminal_offsets(batches).find(|offset| !known.stored.contains(*offset));
+                let unstored = each_offset(batches).find(|(at, batch)| !known.stored.include(*at, batch)).map(|(at, _)| at);
                 let stale =
                     terminal_offsets(batches).find(|offset| leader.locks.get(offset).is_some_and(|lock| lock.is_write_stale));
                 unstored
-                    .map(|offset| (offset, "not-stored", "was acknowledged before the share coordinator had stored the change"))
+                    .map(|offset| (offset, "not-stored", "changed its state before the share coordinator had stored the change"))
                     .or(stale.map(|offset| {
                         (offset, "not-fenced", "was acknowledged by a replaced leader after its successor had loaded the state")
                     }))
+            }
+            (ShareFact::SettlingStarted { why: SettleReason::Released, batches, .. }, Some(leader)) => {
+                let is_finished = |(offset, batch): &(Offset, &StateBatch)| {
+                    let decision = known.decision_of_holder(leader, *offset);
+                    decision.is_some_and(|(why, count)| count == batch.delivery_count && why != SettleReason::Released)
+                };
+                let what = "was released, although its holder had accepted or rejected it";
+                each_offset(batches).find(is_finished).map(|(offset, _)| (offset, "wrong-acknowledgment", what))
+            }
+            (ShareFact::SharePartitionLoaded { epoch, start, batches, .. }, _) => {
+                let invented =
+                    each_offset(batches).find(|(at, batch)| !batch.state.is_terminal() && !known.written.include(*at, batch));
+                let invented =
+                    invented.map(|(at, _)| (at, "delivery-count", "was loaded with a delivery count that no leader had written"));
+                // Only a read in a new leader epoch is ordered after all earlier writes.
+                let lost = (*epoch > known.epoch).then(|| lost_count(known, *start, batches)).flatten();
+                invented
+                    .or(lost.map(|offset| (offset, "delivery-count", "was loaded with a lower delivery count than the stored one")))
             }
             _ => None,
         };
@@ -95,4 +120,14 @@ impl Check for ShareNoRedelivery {
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
         self.finding.result(&Self::CLAIM, super::state_is_kept(end), end)
     }
+}
+
+/// Returns an offset whose stored delivery count is missing from the state that a leader has loaded.
+fn lost_count(known: &ObservedSharePartition, start: Offset, loaded: &[StateBatch]) -> Option<Offset> {
+    let is_kept = |offset: Offset, count: u16| {
+        let batch = loaded.get(loaded.partition_point(|batch| batch.last < offset)).filter(|batch| batch.first <= offset);
+        batch.is_some_and(|batch| batch.state.is_terminal() || batch.delivery_count >= count)
+    };
+    let mut stored = known.stored.released.range(start..).map(|(offset, count)| (*offset, *count));
+    stored.find(|(offset, count)| known.why_forgotten(*offset).is_none() && !is_kept(*offset, *count)).map(|(offset, _)| offset)
 }

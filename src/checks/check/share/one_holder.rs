@@ -2,36 +2,40 @@
 //!
 //! That guarantee is useful only if locks begin and end correctly, so the check also requires the following:
 //!
-//! * Each delivery increments the record's delivery count by one.
-//! * A leader delivers no record after it has learned that its writes are fenced.
-//! * Only the holder can renew or end a lock, and a lock ends only once.
-//! * A lock does not expire early. The check allows for the fastest clock drift that has occurred in the run.
+//! * Each delivery increments the record's delivery count by one, and the last delivery of a record contains only that record.
+//! * A leader delivers no record after it has learned that it was replaced.
+//! * A simulated member handles only the records that were locked for it, and a poll does not exceed a strict record limit.
+//! * Only the holder can renew or end a lock, and the leader does not reject the holder's acknowledgment as invalid.
+//! * A lock ends only once, and the leader sends the new state to the share coordinator.
+//! * A lock expires on time (see `lock_time`), and it ends immediately if its share session closes.
 //! * The new state of a record matches the reason for the change. A released record is archived if and only if it has reached the
 //!   delivery count limit.
+//! * The lock duration and the delivery count limit are those of the group's configuration.
 //!
 //! The check fails at the event that breaks one of these rules. The check is not exercised if no record was acquired.
 
+use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckResult, Claim, Place, ViolationKind};
-use super::{LeaderView, ObservedLock, offsets};
-use tribunal_model::event::{Fact, MemberId, SettleReason, ShareFact, WorldFact};
+use super::leader::{LeaderView, ObservedLock};
+use super::lock_time::LockTime;
+use super::members::handled;
+use super::settings::AppliedSettings;
+use super::{Problem, offsets, settings_of};
+use tribunal_model::error::ErrorCode;
+use tribunal_model::event::{Event, Fact, MemberId, SettleReason, ShareFact, WorldFact};
 use tribunal_model::ids::Offset;
-use tribunal_model::protocol::{RecordState, StateBatch};
-use tribunal_model::time::Instant;
+use tribunal_model::protocol::{AcquiredRecords, RecordState, StateBatch};
+use tribunal_model::time::Duration;
 
-/// The denominator for clock drift, which is measured in parts per million.
-const MILLION: u128 = 1_000_000;
-/// The allowance for rounding in the conversion between clocks, in microseconds.
-const ROUNDING_US: u128 = 1_000;
-
-/// The kind of a violation, and a description of what happened to the record.
-type Problem = (&'static str, String);
+const DELIVERY_LIMIT: &str = "share.delivery.count.limit";
+const LOCK_DURATION: &str = "share.record.lock.duration.ms";
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct ShareOneHolder {
     finding: Finding,
-    fastest_drift_ppm: u32,
+    time: LockTime,
 }
 
 impl Check for ShareOneHolder {
@@ -44,44 +48,28 @@ impl Check for ShareOneHolder {
     };
 
     fn precedes(fact: &Fact) -> bool {
-        use ShareFact::{LocksRenewed, RecordsAcquired, RecordsSettled, SettlingStarted};
-        matches!(
-            fact,
-            Fact::Share(RecordsAcquired { .. } | LocksRenewed { .. } | SettlingStarted { .. } | RecordsSettled { .. })
-                | Fact::World(WorldFact::ClockSet { .. })
-        )
+        matches!(fact, Fact::Share(_) | Fact::World(WorldFact::ClockSet { .. } | WorldFact::ProcessResumed {}))
     }
 
     fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-        if let Fact::World(WorldFact::ClockSet { drift_ppm, .. }) = ctx.event.fact {
-            self.fastest_drift_ppm = self.fastest_drift_ppm.max(u32::try_from(drift_ppm).unwrap_or(0));
+        match &ctx.event.fact {
+            Fact::World(WorldFact::ClockSet { drift_ppm, .. }) => self.time.drift(*drift_ppm),
+            Fact::Share(ShareFact::ShareRecordsPolled { group, records }) => {
+                let limit = shared.shares.subscribers.get(&ctx.event.process).and_then(|subscriber| subscriber.record_limit);
+                if let Some(limit) = limit.filter(|limit| records > limit) {
+                    let detail = format!("in share group {group}, a poll returned {records} records, but its limit is {limit}");
+                    self.finding.violate(ctx, ViolationKind("record-limit"), None, detail);
+                }
+            }
+            Fact::Share(fact) => self.check_share_partition(ctx, shared, fact),
+            _ => self.time.resume(ctx.event),
         }
-        let Fact::Share(fact) = &ctx.event.fact else { return };
-        let Some((group, partition)) = fact.share_partition() else { return };
-        let Some(leader) = shared.shares.leader(group, partition, ctx.event.process) else { return };
-        let found = match fact {
-            ShareFact::RecordsAcquired { member, records, .. } => {
-                self.finding.judge_cases(records.iter().map(|range| range.last.next().since(range.first)).sum());
-                let problem = |offset, count| check_delivery(leader, member, offset, count);
-                records.iter().find_map(|it| first_problem(it.first, it.last, |offset| problem(offset, it.delivery_count)))
-            }
-            ShareFact::LocksRenewed { member, first, last, .. } => {
-                first_problem(*first, *last, |offset| lock_of(leader, member, offset, "renewal").map(drop))
-            }
-            ShareFact::SettlingStarted { member, why, delivery_limit, batches, .. } => batches.iter().find_map(|batch| {
-                first_problem(batch.first, batch.last, |offset| {
-                    self.check_lock_end(lock_of(leader, member, offset, why.text())?, *why, ctx.event.at)?;
-                    check_new_state(batch, *why, *delivery_limit)
-                })
-            }),
-            ShareFact::RecordsSettled { member, why, batches, .. } if !member.is_empty() => batches.iter().find_map(|batch| {
-                first_problem(batch.first, batch.last, |offset| lock_of(leader, member, offset, why.text()).map(drop))
-            }),
-            _ => None,
-        };
-        if let Some((offset, (kind, what))) = found {
-            let detail = format!("in share group {group}, {} {what}", ctx.names.place(partition, offset));
-            self.finding.violate(ctx, ViolationKind(kind), Some(Place::new(partition, offset)), detail);
+    }
+
+    #[inline(always)]
+    fn follow(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
+        if matches!(change, ObservedChange::DiskAnswered) {
+            self.time.resume(ctx.event);
         }
     }
 
@@ -91,17 +79,118 @@ impl Check for ShareOneHolder {
 }
 
 impl ShareOneHolder {
-    fn check_lock_end(&self, lock: &ObservedLock, why: SettleReason, now: Instant) -> Result<(), Problem> {
+    fn check_share_partition(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, fact: &ShareFact) {
+        let Some((group, partition)) = fact.share_partition() else { return };
+        let Some(known) = shared.shares.partition(group, partition) else { return };
+        let found = if let Some(leader) = known.leaders.get(&ctx.event.process) {
+            self.check_leader(ctx.event, shared, leader, settings_of(shared, group, ctx.event.process))
+        } else {
+            let work = known.members.get(&ctx.event.process);
+            handled(fact).filter(|key| !work.is_some_and(|work| work.was_delivered(*key))).map(|(offset, count)| {
+                (offset, ("not-the-holder", format!("reached the application of a member that had not acquired delivery {count}")))
+            })
+        };
+        if let Some((offset, (kind, what))) = found {
+            let detail = format!("in share group {group}, {} {what}", ctx.names.place(partition, offset));
+            self.finding.violate(ctx, ViolationKind(kind), Some(Place::new(partition, offset)), detail);
+        }
+    }
+
+    fn check_leader(
+        &mut self,
+        event: &Event,
+        shared: Shared<'_>,
+        leader: &LeaderView,
+        settings: AppliedSettings<'_>,
+    ) -> Option<(Offset, Problem)> {
+        let Fact::Share(fact) = &event.fact else { return None };
+        match fact {
+            ShareFact::RecordsAcquired { member, records, lock, .. } => {
+                self.finding.judge_cases(count(records));
+                let limit = settings.number(DELIVERY_LIMIT).filter(|_| shared.promises.variants.share_throttling.is_on());
+                let delivered = records.iter().find_map(|range| {
+                    first_problem(range.first, range.last, |offset| check_delivery(leader, member, offset, range.delivery_count))
+                        .or_else(|| Some((range.first, check_last_delivery(range, records, limit).err()?)))
+                });
+                // The record at the front of the window is the one that holds back the start offset.
+                let front =
+                    || leader.locks.first_key_value().and_then(|(at, it)| Some((*at, self.time.check_age(it, event).err()?)));
+                delivered.or_else(front).or_else(|| Some((records.first()?.first, check_duration(*lock, settings).err()?)))
+            }
+            ShareFact::LocksRenewed { member, first, last, lock, .. } => first_problem(*first, *last, |offset| {
+                self.time.check_age(lock_of(leader, member, offset, "renewal")?, event)?;
+                check_duration(*lock, settings)
+            }),
+            ShareFact::SettlingStarted { member, why, delivery_limit, batches, .. } => {
+                let limit = settings.number(DELIVERY_LIMIT).unwrap_or(*delivery_limit);
+                batches.iter().find_map(|batch| {
+                    first_problem(batch.first, batch.last, |offset| {
+                        self.check_lock_end(lock_of(leader, member, offset, why.text())?, *why, event)?;
+                        check_new_state(batch, leader.deliveries.get(&offset).copied(), *why, limit)
+                    })
+                })
+            }
+            ShareFact::RecordsSettled { member, why, batches, .. } if !member.is_empty() => batches.iter().find_map(|batch| {
+                first_problem(batch.first, batch.last, |offset| {
+                    let is_written = lock_of(leader, member, offset, why.text())?.is_settling;
+                    let what = || format!("changed its state ({}) without a write to the share coordinator", why.text());
+                    if is_written { Ok(()) } else { Err(("not-written", what())) }
+                })
+            }),
+            ShareFact::AcknowledgmentRefused { member, code, ranges, .. } => {
+                let may_be_disabled = settings.was_ever_set("share.renew.acknowledge.enable");
+                // An external client can send a malformed request.
+                let is_simulated =
+                    |offset| leader.locks.get(offset).is_some_and(|it| shared.shares.subscribers.contains_key(&it.client));
+                let offset = first_of_held(leader, member, ranges)?;
+                let is_invalid = matches!(code, ErrorCode::InvalidRecordState | ErrorCode::InvalidRequest);
+                (is_invalid && !may_be_disabled && is_simulated(&offset)).then(|| {
+                    (offset, ("holder-rejected", format!("was held by {member}, but its acknowledgment failed with {code}")))
+                })
+            }
+            _ => None,
+        }
+    }
+
+    fn check_lock_end(&self, lock: &ObservedLock, why: SettleReason, event: &Event) -> Result<(), Problem> {
         if lock.is_settling {
             return Err(("lock-ended-twice", format!("changed its state ({}) while another change was being stored", why.text())));
         }
-        let held = now.since(lock.since);
-        let longest_on_any_clock = u128::from(held.0) * (MILLION + u128::from(self.fastest_drift_ppm)) / MILLION + ROUNDING_US;
-        if why == SettleReason::LockExpired && longest_on_any_clock < u128::from(lock.duration.0) {
-            return Err(("early-expiry", format!("lost its lock after {held} instead of {}", lock.duration)));
+        if lock.is_orphaned && why != SettleReason::SessionClosed {
+            return Err(("not-released", format!("stayed locked after the share session of {} had closed", lock.member)));
         }
-        Ok(())
+        if why == SettleReason::LockExpired {
+            self.time.check_expiry(lock, event)?;
+        }
+        self.time.check_age(lock, event)
     }
+}
+
+fn count(records: &[AcquiredRecords]) -> u64 {
+    records.iter().map(|range| range.last.next().since(range.first)).sum()
+}
+
+/// Returns the first of the given offsets if `member` holds all of them. Offsets below the start offset are ignored.
+fn first_of_held(leader: &LeaderView, member: &MemberId, ranges: &[(Offset, Offset)]) -> Option<Offset> {
+    let all = || ranges.iter().flat_map(|(first, last)| offsets(leader.start.max(*first), *last));
+    all().next().filter(|_| all().all(|offset| leader.is_held_by(member, offset)))
+}
+
+fn check_duration(lock: Duration, settings: AppliedSettings<'_>) -> Result<(), Problem> {
+    match settings.number(LOCK_DURATION).map(Duration::from_millis) {
+        Some(configured) if configured != lock => {
+            Err(("lock-duration", format!("was locked for {lock}, but {LOCK_DURATION} is {configured}")))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Checks one range of an acquisition. Kafka isolates the last delivery only if the limit is above 2.
+fn check_last_delivery(range: &AcquiredRecords, all: &[AcquiredRecords], limit: Option<u16>) -> Result<(), Problem> {
+    if limit == Some(range.delivery_count) && range.delivery_count > 2 && count(all) > 1 {
+        return Err(("last-delivery-shared", "was delivered for the last time together with other records".to_owned()));
+    }
+    Ok(())
 }
 
 fn first_problem(first: Offset, last: Offset, check: impl Fn(Offset) -> Result<(), Problem>) -> Option<(Offset, Problem)> {
@@ -118,7 +207,7 @@ fn check_delivery(leader: &LeaderView, member: &MemberId, offset: Offset, count:
     if let Some(lock) = leader.locks.get(&offset) {
         Err(("two-holders", format!("was locked for {member} while {} held it", lock.member)))
     } else if leader.is_fenced {
-        Err(("fenced-leader", format!("was locked for {member} by a broker that had been fenced")))
+        Err(("fenced-leader", format!("was locked for {member} by a broker that had learned of its replacement")))
     } else if count != expected && !leader.terminal.contains(offset) {
         Err(("delivery-count", format!("was delivered with count {count} instead of {expected}")))
     } else {
@@ -126,7 +215,10 @@ fn check_delivery(leader: &LeaderView, member: &MemberId, offset: Offset, count:
     }
 }
 
-fn check_new_state(batch: &StateBatch, why: SettleReason, delivery_limit: u16) -> Result<(), Problem> {
+fn check_new_state(batch: &StateBatch, deliveries: Option<u16>, why: SettleReason, delivery_limit: u16) -> Result<(), Problem> {
+    if let Some(count) = deliveries.filter(|count| *count != batch.delivery_count) {
+        return Err(("delivery-count", format!("was written with delivery count {} instead of {count}", batch.delivery_count)));
+    }
     let expected = match why {
         SettleReason::Accepted => RecordState::Acknowledged,
         _ if why.is_release() && batch.delivery_count < delivery_limit => RecordState::Available,

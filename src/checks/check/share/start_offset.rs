@@ -1,25 +1,31 @@
 //! `share-start-offset`: the start offset of a share partition never passes a record that is neither acknowledged nor archived.
 //!
 //! A record below the start offset is never delivered again, so a start offset that moves too far loses records. The start offset
-//! may pass records that were deleted from the log. The check also detects three other ways of skipping a record:
+//! may pass records that were deleted from the log. The check also detects other ways of skipping a record:
 //!
 //! * A leader or a simulated member marks a readable record as aborted or missing.
-//! * A simulated member accepts a record that no member has processed.
+//! * A record is accepted or rejected for a simulated member whose application did not make that decision.
+//! * A leader stores a start offset that it has not reached, or loads a final state that no leader has written.
 //! * A leader delivers an uncommitted record, which the next leader can replace with another record at the same offset.
+//!
+//! The first start offset of a simulated group must match `share.auto.offset.reset`, if that is `earliest` or `latest`.
 //!
 //! The result of `share.auto.offset.reset` is not stored until the first acknowledgment. If the leader fails before then, its
 //! successor applies the policy again, and `latest` skips the records in between. Kafka does not prevent this, so the check reports
-//! it as a violation that the configuration does not rule out.
+//! it as a violation that the configuration does not rule out. If a late initialization has discarded the stored start offset, the
+//! check reports a known bug instead ([`KafkaFault::LateShareInitialization`]).
 //!
 //! The check fails at the event that skips the record. The check is not exercised if no start offset advanced.
 
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, Place, ViolationKind};
-use super::{ObservedSharePartition, ObservedShares, terminal_offsets};
+use super::super::{CheckResult, Claim, KafkaFault, Place, ViolationKind};
+use super::{ObservedSharePartition, ObservedShares, settings_of, terminal_offsets};
 use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::event::{Fact, SettleReason, ShareFact};
 use tribunal_model::ids::{Offset, ProcessId};
+
+const RESET: &str = "share.auto.offset.reset";
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct ShareStartOffset {
@@ -44,6 +50,7 @@ impl Check for ShareStartOffset {
             Fact::Share(
                 ShareStartOffsetAdvanced { .. }
                     | SharePartitionLoaded { .. }
+                    | ShareFact::ShareStateStored { .. }
                     | RecordsAcquired { .. }
                     | SettlingStarted { .. }
                     | RecordsSettled { .. }
@@ -57,9 +64,19 @@ impl Check for ShareStartOffset {
         let (Some(known), Some(ledger)) = (shared.shares.partition(group, partition), shared.ledger.partition(partition)) else {
             return;
         };
-        if let Some((offset, what)) = find_skipped(fact, ctx.event.process, &shared.shares, known, ledger) {
+        let mut violate = |kind, found: Option<(Offset, &str)>| {
+            let Some((offset, what)) = found else { return };
             let detail = format!("in share group {group}, {} {what}", ctx.names.place(partition, offset));
-            self.finding.violate(ctx, ViolationKind("skipped-record"), Some(Place::new(partition, offset)), detail);
+            self.finding.violate(ctx, ViolationKind(kind), Some(Place::new(partition, offset)), detail);
+        };
+        violate("skipped-record", find_skipped(fact, ctx.event.process, &shared.shares, known, ledger));
+        // If a share coordinator fails while an operator sets the offsets of an external group, no event may report the new offsets.
+        if let (ShareFact::SharePartitionLoaded { start, .. }, None, None) = (fact, known.start, known.stored_start)
+            && shared.shares.subscribers.values().any(|subscriber| subscriber.group == *group)
+        {
+            let settings = settings_of(shared, group, ctx.event.process);
+            let policy = settings.get(RESET).unwrap_or(if settings.was_ever_set(RESET) { "unknown" } else { "latest" });
+            violate("wrong-reset", check_first_start(*start, policy, ctx.event.process, ledger));
         }
         let (start, passed, is_reset) = match (fact, known.leaders.get(&ctx.event.process), known.start) {
             (ShareFact::ShareStartOffsetAdvanced { offset, .. }, Some(leader), _) => {
@@ -78,11 +95,12 @@ impl Check for ShareStartOffset {
         let detail =
             format!("the start offset of share group {group} moved to {start}, but {record} was neither acknowledged nor archived");
         let place = Place::new(partition, offset);
-        if is_reset {
+        if is_reset && !known.has_lost_start {
             self.has_reset_again = true;
             self.finding.note_unpromised(ctx, ViolationKind("reset-again"), place, detail);
         } else {
-            self.finding.violate(ctx, ViolationKind("skipped-record"), Some(place), detail);
+            let fault = is_reset.then_some(KafkaFault::LateShareInitialization);
+            self.finding.violate_unless(ctx, fault, ViolationKind("skipped-record"), Some(place), detail);
         }
     }
 
@@ -121,12 +139,40 @@ fn find_skipped(
             let readable = terminal_offsets(batches).filter(is_simulated).find(|offset| ledger.is_readable(*offset))?;
             Some((readable, "was reported as missing by its holder, although the record is readable"))
         }
-        // A reset discards the list of processed records.
-        ShareFact::SettlingStarted { why: SettleReason::Accepted, batches, .. } => {
-            let mut accepted =
-                terminal_offsets(batches).filter(is_simulated).filter(|offset| known.outcomes.delivered.contains(*offset));
-            let unprocessed = accepted.find(|offset| !known.outcomes.processed.contains(*offset))?;
-            Some((unprocessed, "was accepted, although no member had processed it"))
+        ShareFact::SettlingStarted { why: why @ (SettleReason::Accepted | SettleReason::Rejected), batches, .. } => {
+            let leader = known.leaders.get(&broker)?;
+            let is_undecided = |offset: &Offset| known.decision_of_holder(leader, *offset).is_none_or(|(made, _)| made != *why);
+            let undecided = terminal_offsets(batches).filter(is_simulated).find(is_undecided)?;
+            let what = if *why == SettleReason::Accepted {
+                "was accepted, although its holder had not processed it"
+            } else {
+                "was rejected, although its holder had not decided to reject it"
+            };
+            Some((undecided, what))
+        }
+        ShareFact::ShareStateStored { start, .. } => {
+            let passed = (known.start?.0..start.0).map(Offset).find(|offset| ledger.is_readable(*offset))?;
+            Some((passed, "was passed by the stored start offset, although no leader had passed it"))
+        }
+        ShareFact::SharePartitionLoaded { batches, .. } => {
+            let is_invented = |offset: &Offset| !known.written.terminal.contains(*offset) && ledger.is_readable(*offset);
+            let invented = terminal_offsets(batches).find(is_invented)?;
+            Some((invented, "was loaded as acknowledged or archived, although no leader had written that state"))
+        }
+        _ => None,
+    }
+}
+
+/// Returns a record that contradicts the result of `share.auto.offset.reset`, and a description of what happened.
+fn check_first_start(start: Offset, policy: &str, broker: ProcessId, ledger: &PartitionLedger) -> Option<(Offset, &'static str)> {
+    let first_readable = |from: Offset, to: Offset| (from.0..to.0).map(Offset).find(|offset| ledger.is_readable(*offset));
+    match policy {
+        "earliest" => {
+            Some((first_readable(ledger.highest_start, start)?, "was skipped, although share.auto.offset.reset is earliest"))
+        }
+        "latest" => {
+            let old = first_readable(start, ledger.copy(broker)?.high_watermark)?;
+            Some((old, "was committed before the group started, but share.auto.offset.reset=latest did not skip it"))
         }
         _ => None,
     }

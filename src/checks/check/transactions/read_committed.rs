@@ -11,6 +11,7 @@ use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckResult, Claim, ViolationKind};
 use super::applications::{ApplicationTransactions, KnownOutcome};
 use super::log::TransactionEnd;
+use crate::check::share::settings_of;
 use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::event::{ClientFact, Fact, PollFacts, ShareFact};
 use tribunal_model::ids::Offset;
@@ -77,7 +78,9 @@ impl Check for ReadCommitted {
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-        if let Fact::Share(ShareFact::RecordsAcquired { group, partition, records, is_read_committed: true, .. }) = &ctx.event.fact
+        if let Fact::Share(ShareFact::RecordsAcquired { group, partition, records, is_read_committed, .. }) = &ctx.event.fact
+            && (*is_read_committed
+                || settings_of(shared, group, ctx.event.process).get("share.isolation.level") == Some("read_committed"))
             && let Some(ledger) = shared.ledger.partition(*partition)
         {
             self.judge_acquired(ctx, ledger, group, records);

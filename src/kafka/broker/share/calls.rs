@@ -5,6 +5,8 @@
 //!
 //! Source: Kafka's `KafkaApis.handleShareFetchRequest` and `handleShareAcknowledgeRequest`.
 
+use std::sync::Arc;
+
 use super::super::Broker;
 use super::super::core::BrokerCore;
 use super::super::refusal::leader_hint;
@@ -82,13 +84,20 @@ impl ShareCall {
     ) {
         self.writes -= 1;
         if let Some(code) = error {
-            self.fail_acknowledgments(partition, code, core, cx);
+            self.fail_acknowledgments((partition, &[]), code, core, cx);
         }
     }
 
-    fn fail_acknowledgments(&mut self, partition: TopicPartition, code: ErrorCode, core: &BrokerCore, cx: &mut Context<'_>) {
+    fn fail_acknowledgments(
+        &mut self,
+        (partition, rejected): (TopicPartition, &[AcknowledgmentBatch]),
+        code: ErrorCode,
+        core: &BrokerCore,
+        cx: &mut Context<'_>,
+    ) {
         let (group, member) = self.session.clone();
-        cx.emit(ShareFact::AcknowledgmentRefused { group, partition, member, code });
+        let ranges = Arc::new(rejected.iter().map(|batch| (batch.first, batch.last)).collect());
+        cx.emit(ShareFact::AcknowledgmentRefused { group, partition, member, code, ranges });
         let result = self.result(partition);
         result.acknowledge_error = Some(code);
         result.current_leader = result.current_leader.or_else(|| leader_hint(&core.image, partition, code));
@@ -182,7 +191,7 @@ impl Shares {
             call.result(*partition);
             match applied {
                 Ok(is_writing) => call.writes += usize::from(is_writing),
-                Err(code) => call.fail_acknowledgments(*partition, code, core, cx),
+                Err(code) => call.fail_acknowledgments((*partition, batches), code, core, cx),
             }
         }
         self.calls.insert(self.next_call, call);

@@ -100,14 +100,23 @@ impl SharePartition {
     }
 
     /// Starts a write. The write carries the start offset from before the change, so the stored start offset lags by one write.
-    fn write(&self, key: &SharePartitionKey, batches: Vec<StateBatch>, write: u64, call: Option<u64>, persister: &mut Persister) {
+    fn write(
+        &self,
+        key: &SharePartitionKey,
+        changes: Vec<Settled>,
+        (write, call): (u64, Option<u64>),
+        delivery_limit: u16,
+        persister: &mut Persister,
+        cx: &mut Context<'_>,
+    ) {
         let update = ShareState {
             state_epoch: self.state_epoch,
             leader_epoch: self.leader_epoch,
             start: Some(self.window.start),
             delivery_complete: self.window.delivery_complete(),
-            batches,
+            batches: changes.iter().map(|change| change.batch).collect(),
         };
+        emit_settling(key, changes, delivery_limit, cx);
         let request = WriteShareGroupStateRequest { key: key.clone(), update };
         persister.start(vec![request.into()], JobOwner::Write { key: key.clone(), write, call });
     }
@@ -213,9 +222,8 @@ impl Shares {
         if pending.is_empty() {
             return false;
         }
-        let changes = pending.iter().map(|&(why, batch)| Settled { member: member.clone(), why, batch });
-        emit_settling(key, changes, core.share_config(&key.group).delivery_limit, cx);
-        partition.write(key, pending.into_iter().map(|(_, batch)| batch).collect(), write, call, &mut self.persister);
+        let changes = pending.iter().map(|&(why, batch)| Settled { member: member.clone(), why, batch }).collect();
+        partition.write(key, changes, (write, call), core.share_config(&key.group).delivery_limit, &mut self.persister, cx);
         true
     }
 
@@ -227,8 +235,7 @@ impl Shares {
             let config = core.share_config(&key.group);
             let expired = partition.window.expire(cx.mono(), &config);
             if !expired.is_empty() {
-                emit_settling(&key, expired.iter().cloned(), config.delivery_limit, cx);
-                partition.write(&key, expired.iter().map(|settled| settled.batch).collect(), write, None, &mut self.persister);
+                partition.write(&key, expired.clone(), (write, None), config.delivery_limit, &mut self.persister, cx);
                 emit_settled(&key, expired, cx);
             }
             self.partitions.update_timer(&key, cx);

@@ -10,7 +10,7 @@ use super::super::core::BrokerCore;
 use super::Shares;
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
-use tribunal_model::event::{ConnectionNumber, GroupId, MemberId};
+use tribunal_model::event::{ConnectionNumber, GroupId, MemberId, ShareFact};
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::{SHARE_FINAL_EPOCH, SHARE_INITIAL_EPOCH, ShareFetchRequest, SharePartitionKey};
 use tribunal_model::sorted::{SortedMap, SortedSet};
@@ -100,6 +100,7 @@ impl Shares {
         let Some(closed) = self.sessions.sessions.remove(session) else { return };
         let (group, member) = session;
         for partition in closed.partitions.iter().copied() {
+            cx.emit(ShareFact::ShareSessionClosed { group: group.clone(), partition, member: member.clone() });
             self.release_all(&SharePartitionKey { group: group.clone(), partition }, member, core, cx);
         }
     }

@@ -28,6 +28,7 @@ use super::setup::ConsumerSetup;
 use application::ShareApplication;
 use membership::Membership;
 use sessions::Session;
+use tribunal_model::config::AcquireMode;
 use tribunal_model::context::{Command, ConsumerCommand, Context, Input, Machine, Message};
 use tribunal_model::event::{FailureAction, GroupId, Purpose, ShareFact};
 use tribunal_model::ids::{BrokerId, ProcessId};
@@ -182,9 +183,11 @@ impl Machine for ShareConsumer {
         match input {
             Input::Started => {
                 self.membership.begin(&self.setup.name, cx);
+                let config = &self.setup.config;
                 cx.emit(ShareFact::ShareSubscribed {
                     group: self.share.group.clone(),
                     topics: Arc::new(self.setup.subscribe.clone()),
+                    record_limit: (config.share_acquire_mode == AcquireMode::RecordLimit).then_some(config.max_poll_records),
                 });
             }
             Input::Message(message) => self.handle_message(message, cx),

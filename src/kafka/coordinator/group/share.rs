@@ -182,6 +182,12 @@ impl ShareGroup {
         self.partitions.get(partition) == Some(&true)
     }
 
+    /// Restarts the retry interval of each unfinished initialization, whose request the previous coordinator may still send.
+    pub fn postpone_initializations(&mut self, now: Instant) {
+        let unfinished = self.partitions.iter().filter(|(_, is_initialized)| !**is_initialized);
+        self.requested_at = unfinished.map(|(partition, _)| (*partition, now)).collect();
+    }
+
     fn has_unassigned(&self) -> bool {
         let assigned: SortedSet<&TopicPartition> = self.members.values().flat_map(|member| &member.target).collect();
         self.subscribed_partitions().any(|partition| self.is_initialized(&partition) && !assigned.contains(&&partition))

@@ -203,6 +203,7 @@ fn decide(request: &Request, state: Option<&ShareState>) -> Result<(Option<State
         |epoch: i32| if state.is_some_and(|state| state.state_epoch > epoch) { Err(ErrorCode::FencedStateEpoch) } else { Ok(()) };
     Ok(match request {
         Request::InitializeShareGroupState(request) => {
+            // As in Kafka, a late request replaces the state (see `scenarios/found/late-share-initialization.toml`).
             check_state_epoch(request.state_epoch)?;
             let leader_epoch = state.map(|state| state.leader_epoch).unwrap_or_default();
             let state =

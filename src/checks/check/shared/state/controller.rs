@@ -40,6 +40,9 @@ impl SharedState {
                 // The flag stays set for the rest of the run, because disabling the setting does not restore lost records.
                 self.promises.unclean_leader_election |= allows_any_leader;
                 self.live.has_min_isr_changed |= change.key == "min.insync.replicas";
+                if !self.live.is_deposed(checks.event.process) {
+                    self.shares.settings.change(change, self.live.metadata_end);
+                }
                 for topic in self.keeping.change(change, self.live.metadata_end) {
                     checks.notify(self, ObservedChange::TopicConfigured { topic });
                 }

@@ -13,8 +13,9 @@ impl SharedState {
                 self.note_begun_empty(checks, *partition, *end);
                 self.become_leader(checks, *partition, *epoch, *high_watermark, *isr);
             }
-            ReplicaFact::BecameFollower { partition, high_watermark, end, .. } => {
+            ReplicaFact::BecameFollower { partition, epoch, high_watermark, end, .. } => {
                 self.note_begun_empty(checks, *partition, *end);
+                self.shares.follow(event.process, *partition, *epoch);
                 let ledger = self.ledger.partition_mut(*partition);
                 ledger.forget_role(event.process);
                 let copy = ledger.copy_mut(event.process);

@@ -239,4 +239,32 @@ pub const FOUND: &[Excerpt] = &[
             ("b1   · starts serving jobs-0", "locks offset 0"),
         ],
     ),
+    excerpt(
+        "found-late-share-initialization.txt",
+        "run found/late-share-initialization --all",
+        &[
+            line("fault: 2s pause b3"),
+            line("initializes the state of share group workers"),
+            line("marks offset 0 as acknowledged"),
+            line("b3   ⇒ sends an InitializeShareGroupState request"),
+            line("initializes the state of share group workers"),
+            line("receives the acknowledgment for \"Bob\""),
+            line("b1   · starts serving jobs-0"),
+            line("share-start-offset violated at"),
+        ],
+    ),
+    excerpt(
+        "found-late-isr-change.txt",
+        "run found/late-isr-change --all",
+        &[
+            line("proposes ISR {1,2,3}"),
+            line("has an AlterPartition request delayed"),
+            line("rejects b1's ISR change"),
+            line("receives the acknowledgment for \"Alice\""),
+            line("fault: 60s pause b1"),
+            line("updates orders-0: leader b1, epoch 0, ISR {1,2,3}"),
+            line("becomes leader of orders-0 in epoch 1"),
+            line("truncates orders-0 to offset 1"),
+        ],
+    ),
 ];

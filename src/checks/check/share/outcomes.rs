@@ -1,0 +1,49 @@
+//! The final result of each record in a share partition, which the client summary reports.
+
+use crate::check::counts::Counts;
+use crate::check::shared::ranges::Ranges;
+use tribunal_model::event::SettleReason;
+use tribunal_model::ids::Offset;
+use tribunal_model::protocol::RecordState;
+use tribunal_model::sorted::SortedMap;
+
+/// What a share group did with the records of one partition, regardless of which broker served them.
+#[derive(Clone, Debug, Default)]
+pub(in crate::check) struct Outcomes {
+    pub(in crate::check) delivered: Ranges,
+    /// The offsets that were delivered but are neither acknowledged nor archived. The value is `true` if the last holder released
+    /// the record, which shows that it did not process the record.
+    pub(in crate::check) open: SortedMap<Offset, bool>,
+    /// The offsets that were delivered again although the previous holder had not released them.
+    pub(in crate::check) repeated: Ranges,
+    pub(in crate::check) accepted: Ranges,
+    pub(in crate::check) rejected: Ranges,
+    /// The offsets that were archived at the delivery count limit.
+    pub(in crate::check) exhausted: Ranges,
+    /// The offsets that a leader passed because they had been deleted from the log.
+    pub(in crate::check) deleted: Ranges,
+    /// The offsets that a leader passed because it found no stored start offset and applied `share.auto.offset.reset` again.
+    pub(in crate::check) skipped: Ranges,
+    /// The reason for each offset that a leader has started to archive, until the new state takes effect.
+    pub(super) archiving: SortedMap<Offset, SettleReason>,
+    pub(in crate::check) processed: Ranges,
+    pub(in crate::check) processed_again: Ranges,
+}
+
+impl Outcomes {
+    pub(super) fn settle(&mut self, offset: Offset, state: RecordState, why: SettleReason, counts: &mut Counts) {
+        if !state.is_terminal() {
+            self.open.insert(offset, why == SettleReason::Released);
+            return;
+        }
+        self.open.remove(&offset);
+        self.archiving.remove(&offset);
+        let (offsets, count) = match why {
+            SettleReason::Accepted => (&mut self.accepted, &mut counts.share_accepted),
+            SettleReason::Rejected => (&mut self.rejected, &mut counts.share_rejected),
+            _ if why.is_release() => (&mut self.exhausted, &mut counts.share_exhausted),
+            _ => return,
+        };
+        *count += u64::from(offsets.insert(offset));
+    }
+}
