@@ -2,7 +2,7 @@
 //! decision to the result of its acknowledgment.
 //!
 //! A response can be lost, so a delivery may never reach the application. A connection preserves order, however, so the checks can
-//! tell that the consumer has dropped a record or an acknowledgment when a later one from the same broker overtakes it.
+//! detect a dropped record or acknowledgment when a later one from the same broker overtakes it.
 
 use std::sync::Arc;
 

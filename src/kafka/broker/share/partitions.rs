@@ -99,16 +99,15 @@ impl SharePartition {
         }
     }
 
-    /// Starts a write. The write carries the start offset from before the change, so the stored start offset lags by one write.
-    fn write(
+    /// Returns the request that stores changes. The request carries the start offset from before the changes, so the stored start
+    /// offset lags by one write.
+    fn begin_write(
         &self,
         key: &SharePartitionKey,
         changes: Vec<Settled>,
-        (write, call): (u64, Option<u64>),
         delivery_limit: u16,
-        persister: &mut Persister,
         cx: &mut Context<'_>,
-    ) {
+    ) -> WriteShareGroupStateRequest {
         let update = ShareState {
             state_epoch: self.state_epoch,
             leader_epoch: self.leader_epoch,
@@ -117,8 +116,7 @@ impl SharePartition {
             batches: changes.iter().map(|change| change.batch).collect(),
         };
         emit_settling(key, changes, delivery_limit, cx);
-        let request = WriteShareGroupStateRequest { key: key.clone(), update };
-        persister.start(vec![request.into()], JobOwner::Write { key: key.clone(), write, call });
+        WriteShareGroupStateRequest { key: key.clone(), update }
     }
 }
 
@@ -223,7 +221,8 @@ impl Shares {
             return false;
         }
         let changes = pending.iter().map(|&(why, batch)| Settled { member: member.clone(), why, batch }).collect();
-        partition.write(key, changes, (write, call), core.share_config(&key.group).delivery_limit, &mut self.persister, cx);
+        let request = partition.begin_write(key, changes, core.share_config(&key.group).delivery_limit, cx);
+        self.persister.start(vec![request.into()], JobOwner::Write { key: key.clone(), write, call });
         true
     }
 
@@ -235,7 +234,8 @@ impl Shares {
             let config = core.share_config(&key.group);
             let expired = partition.window.expire(cx.mono(), &config);
             if !expired.is_empty() {
-                partition.write(&key, expired.clone(), (write, None), config.delivery_limit, &mut self.persister, cx);
+                let request = partition.begin_write(&key, expired.clone(), config.delivery_limit, cx);
+                self.persister.start(vec![request.into()], JobOwner::Write { key: key.clone(), write, call: None });
                 emit_settled(&key, expired, cx);
             }
             self.partitions.update_timer(&key, cx);

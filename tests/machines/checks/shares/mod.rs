@@ -63,7 +63,7 @@ fn acquire(cluster: &mut Cluster, member: &str, offset: u64, delivery_count: u16
 fn acquire_two(cluster: &mut Cluster, delivery_count: u16) {
     let mut fact = acquired("a", 0, delivery_count, false);
     if let ShareFact::RecordsAcquired { records, .. } = &mut fact {
-        Arc::make_mut(records)[0].last = Offset(1);
+        Arc::make_mut(records).iter_mut().for_each(|range| range.last = Offset(1));
     }
     cluster.push(b(1), fact);
 }
