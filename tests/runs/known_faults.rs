@@ -6,17 +6,21 @@ use tribunal_tests::valid;
 
 /// Returns an embedded scenario with its expected results removed, like a scenario that a user would write.
 fn unexpecting(story: &str) -> Scenario {
+    unexpecting_without(story, |_| false)
+}
+
+fn unexpecting_without(story: &str, is_omitted: impl Fn(&str) -> bool) -> Scenario {
     let (name, text) = embedded(story).unwrap_or_else(|| panic!("{story} is built in"));
-    let lines = text.lines().filter(|line| !line.starts_with("expect"));
+    let lines = text.lines().filter(|line| !line.starts_with("expect") && !is_omitted(line));
     Scenario::read(&lines.collect::<Vec<_>>().join("\n"), name).unwrap_or_else(|mistake| panic!("{mistake}"))
 }
 
 #[test]
 fn each_is_told_by_name_and_fails_nothing() {
     for &fault in KafkaFault::ALL {
-        let mut scenario = unexpecting(fault.story());
-        // This bug is excused only if it loses no record.
-        scenario.producers.retain(|_| fault != KafkaFault::LateIsrChange);
+        // A late ISR change is excused only if it loses no record, so its scenario runs without the sends that would be lost.
+        let is_lost = |line: &str| fault == KafkaFault::LateIsrChange && line.contains("Alice");
+        let scenario = unexpecting_without(fault.story(), is_lost);
         let outcome = Trial::of(&scenario).keep_trace(false).run(scenario.seed);
         let violated = outcome.checks.iter().filter(|check| check.decides && check.status == Status::Violated);
         assert_eq!(violated.map(|check| check.name).collect::<Vec<_>>(), [""; 0], "{fault}");
