@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::testing::{Cluster, ORDERS, b, named};
 use tribunal::check::{Promises, Status};
-use tribunal::event::{BatchFacts, LogFact, ProducerFacts};
-use tribunal::ids::{Digest, LeaderEpoch, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TopicPartition};
+use tribunal::event::{BatchFacts, LogFact, ProducerFacts, TruncationReason};
+use tribunal::ids::{Digest, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TopicPartition};
 
 /// Returns the check's status after the leader appends one producer's batches, each given as epoch, first sequence number and
 /// record count.
@@ -51,4 +51,28 @@ fn a_producer_begins_at_0_unless_its_partition_has_lost_batches() {
     assert_eq!(begun(Some(LogFact::ProducersForgotten { partition: ORDERS, producers: 1 }), 5), Status::NotExercised);
     let other = TopicPartition { partition: PartitionIndex(8), ..ORDERS };
     assert_eq!(begun(Some(LogFact::ProducersForgotten { partition: other, producers: 1 }), 5), Status::Violated);
+}
+
+#[test]
+fn a_truncation_discards_the_state_of_a_producer_whose_batches_were_deleted() {
+    let status = |is_deleted: bool, is_truncated: bool| {
+        let mut cluster = Cluster::new();
+        let append = |cluster: &mut Cluster, base, sequence| {
+            let producer = ProducerFacts { id: ProducerId(7), epoch: ProducerEpoch(0), base_sequence: Sequence(sequence) };
+            let batch = BatchFacts { producer: Some(producer), ..(*Cluster::batch(base, LeaderEpoch(0), &[Digest(base)])).clone() };
+            cluster.push(b(1), LogFact::RecordsAppended { partition: ORDERS, batch: Arc::new(batch) });
+        };
+        append(&mut cluster, 0, 0);
+        append(&mut cluster, 1, 1);
+        if is_deleted {
+            cluster.push(b(1), LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(1) });
+        }
+        if is_truncated {
+            let why = TruncationReason::HighWatermark;
+            cluster.push(b(1), LogFact::LogTruncated { partition: ORDERS, from: Offset(2), to: Offset(1), why });
+        }
+        append(&mut cluster, if is_truncated { 1 } else { 2 }, 9);
+        named(&cluster.judge(Promises::default()), "producer-sequences").status
+    };
+    assert_eq!([status(true, true), status(true, false), status(false, true)], [Status::Ok, Status::Violated, Status::Violated]);
 }

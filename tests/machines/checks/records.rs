@@ -277,9 +277,15 @@ fn an_answer_for_records_that_were_cleaned_counts_the_copies_that_had_them() {
         isr: super::testing::set(isr),
         min_insync: 2,
     };
-    let mut alone = cluster.clone();
-    cluster.push(b(cluster.leader), again(&cluster.isr));
-    assert!(!cluster.violated().contains(&"ack-on-min-isr"));
+    let (mut alone, mut unaware, isr) = (cluster.clone(), cluster.clone(), cluster.isr.clone());
+    // The leader does not know yet that its follower has lost its disk.
+    unaware.crash(2);
+    unaware.push(b(2), WorldFact::DiskReplaced { bytes: 100 });
+    unaware.restart(2);
+    for mut cluster in [cluster, unaware] {
+        cluster.push(b(cluster.leader), again(&isr));
+        assert!(!cluster.violated().contains(&"ack-on-min-isr"));
+    }
     alone.push(b(alone.leader), again(&[alone.leader]));
     assert!(alone.violated().contains(&"ack-on-min-isr"));
 }

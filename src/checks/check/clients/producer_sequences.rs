@@ -22,6 +22,7 @@ use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, ProducerEpoch, Produce
 struct Copy {
     /// The producer epoch and next sequence number of each batch, keyed by producer ID and base offset.
     batches: SortedMap<(ProducerId, Offset), (ProducerEpoch, Sequence)>,
+    start: Offset,
     end: Offset,
 }
 
@@ -163,17 +164,21 @@ impl Check for ProducerSequences {
             LogFact::RecordsReplicated { partition, batch, .. } => {
                 note(self.copies.entry((process, *partition)).or_default(), batch);
             }
+            // A truncation rebuilds the producer state, and Kafka ignores the snapshots up to the log start offset.
             LogFact::LogTruncated { partition, to, .. } => {
                 if let Some(copy) = self.copies.get_mut(&(process, *partition)) {
-                    copy.batches.retain(|(_, base), _| base < to);
+                    copy.batches.retain(|(_, base), _| (copy.start..*to).contains(base));
                     copy.end = copy.end.min(*to);
                 }
             }
             // If a follower's log ends before the leader's log start offset, the follower resets its log to that offset and
             // discards its producer state.
             LogFact::LogStartAdvanced { partition, new, .. } => {
-                if let Some(copy) = self.copies.get_mut(&(process, *partition)).filter(|copy| *new > copy.end) {
-                    *copy = Copy { end: *new, ..Copy::default() };
+                if let Some(copy) = self.copies.get_mut(&(process, *partition)) {
+                    if *new > copy.end {
+                        *copy = Copy { end: *new, ..Copy::default() };
+                    }
+                    copy.start = *new;
                 }
             }
             LogFact::LogRecovered { recovery } => {

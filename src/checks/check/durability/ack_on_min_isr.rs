@@ -62,10 +62,10 @@ impl AckOnMinIsr {
         let held = |copy: &LogCopy| is_named(copy) && ledger.entry_before_loss(copy, answer.last) == record;
         let is_committed = record.is_some() && ledger.committed(answer.last) == record;
         let outlived = |copy: &LogCopy| is_named(copy) && is_committed && answer.last < copy.start && answer.last < copy.agreed();
-        // An idempotent producer retried a batch whose records have since been removed by compaction. The leader still recognizes
-        // the retry as a duplicate.
+        // An idempotent producer retried a batch whose records have since been removed by compaction or retention. The leader still
+        // recognizes the retry as a duplicate.
         let was_cleaned = record.is_none() && answer.last < leader.end();
-        let had = |copy: &LogCopy| is_named(copy) && answer.last < copy.agreed();
+        let had = |copy: &LogCopy| is_named(copy) && answer.last < copy.agreed().max(copy.agreed_before_loss());
         let counts = |copy: &&LogCopy| {
             if was_cleaned { had(copy) } else { record.is_some() && (holds(copy) || held(copy) || outlived(copy)) }
         };

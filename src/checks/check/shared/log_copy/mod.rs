@@ -193,6 +193,11 @@ impl LogCopy {
         self.remnants.remember(self.agreed, self.tail.clone());
     }
 
+    /// Returns the value of [`Self::agreed`] just before the disk last lost data, or 0 if the disk has lost nothing.
+    pub(in crate::check) fn agreed_before_loss(&self) -> Offset {
+        self.remnants.agreed_before_loss()
+    }
+
     /// Returns the entry that was at `offset` just before the disk last lost data.
     pub(in crate::check) fn entry_before_loss(&self, trunk: &[ComparedRecord], offset: Offset) -> Option<ComparedRecord> {
         self.remnants.entry_before_loss(trunk, offset)

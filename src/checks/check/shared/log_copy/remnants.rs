@@ -73,6 +73,10 @@ impl Remnants {
         self.before_loss = Some((agreed, tail));
     }
 
+    pub(super) fn agreed_before_loss(&self) -> Offset {
+        self.before_loss.as_ref().map_or(Offset::ZERO, |(agreed, _)| *agreed)
+    }
+
     /// Returns the record that was at `offset` just before the disk last lost data.
     pub(super) fn entry_before_loss(&self, trunk: &[ComparedRecord], offset: Offset) -> Option<ComparedRecord> {
         let (agreed, tail) = self.before_loss.as_ref()?;
