@@ -1,4 +1,4 @@
-# Checks the format, the lints and the tests on each platform. `.ci/run` runs these checks and the slower ones on Linux.
+# Runs `.ci/run` for every change, and all of `.ci/full` for every push to main. macOS and Windows run only the Rust stages.
 name: test
 
 on:
@@ -35,9 +35,23 @@ jobs:
           version=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
           rustup toolchain install "$version" --no-self-update --profile default
           rustup default "$version"
-      - run: cargo fmt --all -- --check
-      - run: cargo clippy --all-targets -- -D warnings
-      - run: cargo test --no-fail-fast
+      - run: .ci/run ${{ runner.os != 'Linux' && 'format clippy test' || '' }}
       # Services need madsim, which does not support Windows.
       - if: runner.os != 'Windows'
-        run: cargo test -p tribunal-rdkafka -p shop-service --no-default-features --features tribunal-rdkafka/simulation
+        run: .ci/full services
+
+  full:
+    if: github.event_name == 'push'
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the `api` stage compares with an earlier release
+      - name: Install Rust
+        run: |
+          version=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
+          rustup toolchain install "$version" --no-self-update --target wasm32-unknown-unknown
+          rustup default "$version"
+      - run: cargo install --locked cargo-semver-checks mdbook
+      - run: .ci/full

@@ -163,6 +163,7 @@ const source = `window.copied = ""; navigator.clipboard.writeText = async (text)
 await browser.call("Page.addScriptToEvaluateOnNewDocument", { source });
 await browser.size(1280, 800);
 for (const [name, test] of Object.entries(tests)) {
+  if (!name.includes(process.env.ONLY ?? "")) continue;
   try {
     await test();
     console.log(`ok: ${name}`);
