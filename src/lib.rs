@@ -129,7 +129,20 @@
 //!   runs and read results.
 //!
 //! Code that uses the stable API keeps working in later releases. If an item moves, its old path remains available as a deprecated
-//! alias. Later releases can add events, checks and fields, so use `_` and `..` in patterns.
+//! alias. Later releases can add events, checks and fields, so use `_` and `..` in patterns. For the same reason, create
+//! structs with their constructors or with `Default` rather than by listing every field:
+//!
+//! ```
+//! use tribunal::trial::explore::Shard;
+//! use tribunal::{CheckResult, Failure, Plan, Status, Step};
+//!
+//! let result = CheckResult::new("paid-once", Status::Violated, "order 7 was paid twice").with_step(Step(120));
+//! assert!(result.decides && result.kind.is_some());
+//! assert_eq!(Failure::new(3, result.name, result.detail).check, "paid-once");
+//!
+//! let plan = Plan { shard: Shard::new(1, 4), ..Plan::of(0..100) };
+//! assert_eq!(plan.count(), 25);
+//! ```
 //!
 //! **The internal API** consists of the state machines and the simulator: [`broker`], [`controller`], [`coordinator`], [`replica`],
 //! [`raft`], [`log`], [`client`], [`node`], [`context`], [`protocol`] and [`sim::world`]. These modules are public because the

@@ -28,11 +28,19 @@ pub struct Listen<'a> {
     pub advertised: Option<&'a Advertised>,
 }
 
+impl<'a> Listen<'a> {
+    /// Listens on `host`, starting at `port`, and advertises the same addresses.
+    #[must_use]
+    pub fn new(host: &'a str, port: u16) -> Self {
+        Self { host, port, advertised: None }
+    }
+}
+
 /// Like [`open_at`], but always advertises the listen addresses.
 ///
 /// Returns an error if the address does not belong to this machine or a port is in use.
 pub fn open(live: &mut Live, host: &str, port: u16, gate: impl FnOnce(Host) -> Box<dyn Gate>) -> Result<Opened, AddressError> {
-    open_at(live, Listen { host, port, advertised: None }, gate)
+    open_at(live, Listen::new(host, port), gate)
 }
 
 /// Opens the ports of a session's brokers. The `gate` closure can wrap the [`Host`] in order to observe client traffic.

@@ -110,6 +110,15 @@ pub struct Operation {
     pub line: u64,
 }
 
+impl Operation {
+    /// Creates an operation that has no records and no partitions. Set `actions` and `keys` to add them.
+    #[must_use]
+    pub fn new(process: i64, function: Function, outcome: OperationOutcome, invoked: Moment, completed: Moment) -> Self {
+        let (actions, keys) = (Vec::new(), Vec::new());
+        Self { process, function, outcome, invoked, completed, actions, keys, starts_anew: false, client: None, line: 0 }
+    }
+}
+
 /// A position in a history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment {

@@ -32,6 +32,14 @@ pub struct Failure {
     pub detail: String,
 }
 
+impl Failure {
+    /// Describes a failure of the run with `seed`, for example to shrink a failure that an earlier search found.
+    #[must_use]
+    pub fn new(seed: u64, check: &'static str, detail: impl Into<String>) -> Self {
+        Self { seed, check, detail: detail.into() }
+    }
+}
+
 /// A run that lost acknowledged records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loss {

@@ -29,7 +29,13 @@ pub struct Shard {
 }
 
 impl Shard {
-    pub const WHOLE: Self = Self { index: 0, of: 1 };
+    pub const WHOLE: Self = Self::new(0, 1);
+
+    /// Returns the shard with the zero-based number `index` out of `count` shards.
+    #[must_use]
+    pub const fn new(index: u64, count: u64) -> Self {
+        Self { index, of: count }
+    }
 }
 
 impl Plan {

@@ -25,7 +25,7 @@ pub mod what_if;
 
 use std::panic::Location;
 
-use crate::check::{Account, CheckResult, Checks, Counts, CustomCheck, IdleTime, Status, ViolationKind, Watched};
+use crate::check::{Account, CheckResult, Checks, Counts, CustomCheck, IdleTime, Status, Watched};
 use crate::event::Event;
 use crate::marks::Mark;
 use crate::scenario::{Expectation, Scenario};
@@ -109,13 +109,11 @@ impl Outcome {
     pub fn check_events(&self, name: &'static str, mut check: impl FnMut(&Event) -> Result<(), String>) -> CheckResult {
         let events = self.events();
         let violation = events.iter().find_map(|event| check(event).err().map(|detail| (event.step, detail)));
-        let (status, step, detail) = match violation {
-            Some((step, detail)) => (Status::Violated, Some(step), detail),
-            None if events.is_empty() => (Status::NotExercised, None, "no events were recorded".to_owned()),
-            None => (Status::Ok, None, format!("events: {}", events.len())),
-        };
-        let kind = (status == Status::Violated).then_some(ViolationKind(name));
-        CheckResult { name, status, decides: true, step, place: None, detail, known: None, kind, earlier_step: None }
+        match violation {
+            Some((step, detail)) => CheckResult::new(name, Status::Violated, detail).with_step(step),
+            None if events.is_empty() => CheckResult::new(name, Status::NotExercised, "no events were recorded"),
+            None => CheckResult::new(name, Status::Ok, format!("events: {}", events.len())),
+        }
     }
 }
 

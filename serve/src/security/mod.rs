@@ -51,6 +51,14 @@ pub struct Protection {
     pub client_certificates: bool,
 }
 
+impl Protection {
+    /// Selects password authentication without TLS, with the client files in `folder`. Set `tls` to enable TLS.
+    #[must_use]
+    pub fn new(folder: impl Into<PathBuf>) -> Self {
+        Self { folder: folder.into(), tls: false, client_certificates: false }
+    }
+}
+
 /// Kafka's `security.protocol`, combined with the client authentication method.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Protocol {

@@ -4,7 +4,7 @@
 //! compare the two states to find out what the event changed.
 
 use super::checks::Checks;
-use super::{CheckResult, Status, ViolationKind};
+use super::{CheckResult, Status};
 use crate::check::shared::run_state::RunState;
 use tribunal_model::event::{ConnectionNumber, Event};
 use tribunal_model::ids::Step;
@@ -70,8 +70,6 @@ impl<'a> Watched<'a> {
             (None, 0) => (Status::NotExercised, None, "the check evaluated no cases".to_owned()),
             (None, cases) => (Status::Ok, None, format!("cases: {cases}")),
         };
-        let name = check.name();
-        let kind = (status == Status::Violated).then_some(ViolationKind(name));
-        CheckResult { name, status, decides: true, step, place: None, detail, known: None, kind, earlier_step: None }
+        CheckResult { step, ..CheckResult::new(check.name(), status, detail) }
     }
 }

@@ -148,6 +148,8 @@ impl Place {
 pub struct ViolationKind(pub &'static str);
 
 /// The result of one check in a run.
+///
+/// Later releases can add fields, so create a result with [`CheckResult::new`] rather than with a struct literal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckResult {
     /// The check's name.
@@ -168,4 +170,20 @@ pub struct CheckResult {
     /// An earlier step that the violation contradicts, such as the acknowledgment of a lost record. If a consumer group did not
     /// converge, this is the coordinator's latest decision about the group.
     pub earlier_step: Option<Step>,
+}
+
+impl CheckResult {
+    /// Creates the result of a custom check. A violation fails the run, and its kind is the check's name. The other optional fields
+    /// are `None`.
+    #[must_use]
+    pub fn new(name: &'static str, status: Status, detail: impl Into<String>) -> Self {
+        let kind = (status == Status::Violated).then_some(ViolationKind(name));
+        Self { name, status, decides: true, step: None, place: None, detail: detail.into(), known: None, kind, earlier_step: None }
+    }
+
+    /// Sets the step of the first violation.
+    #[must_use]
+    pub fn with_step(self, step: Step) -> Self {
+        Self { step: Some(step), ..self }
+    }
 }

@@ -102,6 +102,12 @@ impl Scenario {
 }
 
 impl ScenarioFile {
+    /// Wraps the text of a scenario. `name` identifies the text in error messages.
+    #[must_use]
+    pub fn new(name: impl Into<String>, text: impl Into<String>) -> Self {
+        Self { name: name.into(), text: text.into() }
+    }
+
     /// Reads a scenario file without parsing it. Returns an error if the file cannot be read.
     pub fn load(path: &Path) -> Result<Self, ScenarioError> {
         let name = path.display().to_string();

@@ -32,6 +32,14 @@ pub struct ApplicationEvidence<'a> {
     pub address: &'a str,
 }
 
+impl<'a> ApplicationEvidence<'a> {
+    /// Creates the evidence for a complete session that has no scenario and no faults. Set the other fields to add them.
+    #[must_use]
+    pub fn new(applications: &'a Applications, names: &'a Names, address: &'a str) -> Self {
+        Self { applications, names, scenario: None, faults: &[], effects: &[], untried: &[], is_cut_short: false, address }
+    }
+}
+
 impl Verdict {
     /// Evaluates what external applications have done so far.
     #[must_use]
