@@ -160,6 +160,8 @@
 pub mod book;
 mod compat;
 pub mod encoding;
+#[doc(hidden)]
+pub mod escape;
 pub mod guide;
 pub mod history;
 pub mod live;

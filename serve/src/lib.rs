@@ -2,6 +2,7 @@
 //!
 //! * [`Served`] runs a cluster inside a test process.
 //! * [`control`] inspects a running cluster, injects faults and evaluates the clients, for `Served` and for the control port.
+//! * `runner` runs an application against a cluster for `tribunal test`, and `json` converts its results to JSON.
 //! * [`open()`] opens the brokers' ports and makes a session run in real time.
 //! * [`host`] owns the sockets and the wall clock, and passes requests between clients and the simulator.
 //! * `port` manages a broker's listener, and `caller` lets other threads wake the server thread.
@@ -17,8 +18,8 @@
 //! * `recording` records a session's trace, and [`application`] tracks what happened to the clients' records.
 //! * [`answers`] and [`compat`] keep programs working that were written for an earlier release.
 //!
-//! Invariant: a single thread does all the work. The cluster's state machines know nothing about sockets, and the translation layer
-//! never makes a decision that belongs to a state machine.
+//! Invariant: a single thread does all the work of a cluster. The cluster's state machines know nothing about sockets, and the
+//! translation layer never makes a decision that belongs to a state machine.
 
 #[deprecated(note = "inject a `response` fault with `Served::inject` or `Live::fault`")]
 #[doc(hidden)]
@@ -33,7 +34,10 @@ mod connection;
 pub mod control;
 mod definitions;
 mod endpoints;
+mod error;
 pub mod host;
+#[doc(hidden)]
+pub mod json;
 pub mod limits;
 mod line;
 mod open;
@@ -41,12 +45,16 @@ mod options;
 mod port;
 mod recording;
 mod rights;
+#[doc(hidden)]
+pub mod runner;
 pub mod security;
 mod served;
 mod sessions;
 
 pub use caller::Caller;
 pub use endpoints::{AddressError, Advertised, Endpoints};
+#[doc(hidden)]
+pub use error::SetupError;
 pub use host::Host;
 pub use line::OtherCluster;
 pub use open::{Listen, OpenError, Opened, now, open, open_at, open_protected};

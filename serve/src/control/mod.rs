@@ -1,5 +1,5 @@
 //! The operations that a test performs on a served cluster: inspecting it, waiting for conditions, injecting faults and asking for
-//! a verdict. [`Served`](crate::Served) offers them to Rust, and the program's control port offers them as JSON.
+//! a verdict. [`Served`](crate::Served) offers them to Rust, and the control port offers them as JSON.
 //!
 //! Invariant: inspecting the cluster sends no request to it. An inspection therefore responds immediately, even while brokers are
 //! down, and it does not appear in the trace.
@@ -8,11 +8,16 @@
 //! * `condition` parses and evaluates the conditions that a test can wait for.
 //! * `topics` creates topics, `faults` injects and ends faults, and `outage` defines the standard outages.
 //! * `verdict` evaluates what the clients have done.
+//! * `port` accepts the connections of the control port, and `api` executes its JSON requests.
 
+#[doc(hidden)]
+pub mod api;
 mod condition;
 mod faults;
 mod groups;
 mod outage;
+#[doc(hidden)]
+pub mod port;
 mod state;
 mod topics;
 mod verdict;

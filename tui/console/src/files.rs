@@ -2,10 +2,11 @@
 
 mod paths;
 
-use std::borrow::Cow;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+
+pub use tribunal::escape::quoted;
 
 pub use paths::{CommandPaths, OutputKind, PathError};
 
@@ -48,18 +49,6 @@ pub fn create(name: &str, text: &str) -> io::Result<String> {
         }
     }
     Err(io::Error::from(io::ErrorKind::AlreadyExists))
-}
-
-/// Quotes an argument for a shell. Only text that contains a NUL character cannot be quoted, and command-line arguments never
-/// contain NUL.
-#[must_use]
-pub fn quoted(argument: &str) -> Cow<'_, str> {
-    // `KEY=VALUE` needs no quoting unless it is the first word of a command.
-    let is_plain = |sign: char| sign.is_ascii_alphanumeric() || "-_./=:,@%+".contains(sign);
-    if !argument.is_empty() && argument.chars().all(is_plain) {
-        return Cow::Borrowed(argument);
-    }
-    shlex::try_quote(argument).unwrap_or(Cow::Borrowed(argument))
 }
 
 /// Returns a temporary path that is unique to this process. The path is in the same directory as `file`, because a file cannot be

@@ -1,16 +1,14 @@
 //! The JSON objects that `run`, `explore` and `check` print. Other programs depend on the keys of these objects.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Map, Value, json};
 use tribunal::Verdict;
-use tribunal::check::account::{Account, Health, Missing, ShareGroupAccount, Skipped, Span, TopicLag};
+use tribunal::check::account::Account;
 use tribunal::check::counts::Counts;
 use tribunal::check::{CheckResult, IdleTime};
-use tribunal::error::ErrorCode;
 use tribunal::scenario::Scenario;
 use tribunal::trace::Trace;
 use tribunal::trial::Outcome;
+pub use tribunal_serve::json::of_account;
 
 use crate::verdict;
 
@@ -57,128 +55,6 @@ pub fn of_trace(trace: &Trace, judgement: &TraceJudgement<'_>) -> Value {
         "verdict": verdict::json(verdict),
         "checks": of_checks(checks),
         "clients": of_account(account),
-    })
-}
-
-pub fn of_account(account: &Account) -> Value {
-    let by_code = |codes: &BTreeMap<ErrorCode, u64>| -> Map<String, Value> {
-        codes.iter().map(|(code, count)| (code.name().to_owned(), json!(count))).collect()
-    };
-    let missing = |all: &[Missing]| -> Vec<Value> {
-        all.iter().map(|missing| json!({ "records": missing.records, "why": missing.why })).collect()
-    };
-    let span = |span: Span| json!({ "from_us": span.from.0, "length_us": span.length.0 });
-    let producers = account.producers.iter().map(|producer| {
-        json!({
-            "client": producer.client,
-            "lost": missing(&producer.lost),
-            "failed": by_code(&producer.failed),
-            "unknown": by_code(&producer.unknown),
-            "behind_timeouts": by_code(&producer.behind_timeouts),
-            "never_stored": producer.never_stored,
-            "stored_and_lost": producer.stored_and_lost,
-            "stored_late": producer.stored_late,
-            "latest_us": producer.latest.0,
-            "without_writes": span(producer.without_writes),
-            "partition_without_writes": span(producer.partition_without_writes),
-            "longest_partition": producer.longest_partition,
-            "without_sends": span(producer.without_sends),
-            "sends": producer.sends,
-            "slow_sends": producer.slow_sends,
-            "longest_send": span(producer.longest_send),
-        })
-    });
-    let readers = account.readers.iter().map(|reader| {
-        json!({
-            "name": reader.name,
-            "is_group": reader.is_group,
-            "passed_over": missing(&reader.passed_over),
-            "received": reader.received,
-            "skipped": reader.skipped.iter().map(of_skipped).collect::<Vec<_>>(),
-            "lag": reader.lag.iter().map(of_lag).collect::<Vec<_>>(),
-            "unread": reader.unread,
-            "read_again": reader.read_again,
-            "read_and_lost": reader.read_and_lost,
-            "never_processed": reader.never_processed,
-            "failed_commits": by_code(&reader.failed_commits),
-            "longest_partition": reader.longest_partition,
-            "without_reads": span(reader.without_reads),
-        })
-    });
-    let topics = account.topics.iter().map(|topic| {
-        json!({
-            "topic": topic.topic,
-            "leaderless_partitions": topic.leaderless,
-            "longest_partition": topic.partition,
-            "without_leader": span(topic.without_leader),
-        })
-    });
-    let calls = account.calls.iter().map(|caller| {
-        let failed = caller.failed.iter().map(|((call, code), count)| json!({ "call": call, "code": code.name(), "count": count }));
-        let transactions = &caller.transactions;
-        json!({
-            "client": caller.client,
-            "failed": failed.collect::<Vec<_>>(),
-            "unanswered": caller.unanswered.as_ref().map(|(call, since)| json!({ "call": call, "at_us": since.0 })),
-            "transactions": {
-                "committed": transactions.committed,
-                "aborted": transactions.aborted,
-                "timed_out": transactions.timed_out,
-                "refused": transactions.refused,
-                "open": transactions.open,
-            },
-            "ended": caller.ended.map(|(code, since)| json!({ "code": code.name(), "at_us": since.0 })),
-        })
-    });
-    json!({
-        "lost_records": account.lost_records(),
-        "duplicates": account.duplicates,
-        "share_groups": account.share_groups.iter().map(of_share_group).collect::<Vec<_>>(),
-        "cluster": of_health(&account.health),
-        "calls": calls.collect::<Vec<_>>(),
-        "without_quorum_us": account.without_quorum.0,
-        "producers": producers.collect::<Vec<_>>(),
-        "readers": readers.collect::<Vec<_>>(),
-        "topics": topics.collect::<Vec<_>>(),
-    })
-}
-
-fn of_skipped(skipped: &Skipped) -> Value {
-    let Skipped { partition, records, first, last, cause, .. } = skipped;
-    json!({ "partition": partition, "records": records, "first_offset": first.0, "last_offset": last.0, "why": cause.text() })
-}
-
-fn of_lag(lag: &TopicLag) -> Value {
-    let TopicLag { topic, longest_wait, until, peak, peak_at, .. } = lag;
-    json!({ "topic": topic, "longest_wait_us": longest_wait.0, "until": until.word(), "peak": peak, "peak_at_us": peak_at.0 })
-}
-
-fn of_share_group(group: &ShareGroupAccount) -> Value {
-    json!({
-        "name": group.name,
-        "accepted": group.accepted,
-        "rejected": group.rejected,
-        "exhausted": group.exhausted,
-        "deleted": group.deleted,
-        "skipped": group.skipped,
-        "redelivered": group.redelivered,
-        "processed_twice": group.processed_twice,
-        "unacknowledged": group.unacknowledged,
-        "undelivered": group.undelivered,
-    })
-}
-
-fn of_health(health: &Health) -> Value {
-    let out_of_sync = health.out_of_sync.iter().map(|replicas| {
-        json!({ "broker": replicas.broker, "partitions": replicas.partitions, "length_us": replicas.length.0, "why": replicas.cause })
-    });
-    let certificates = health.expired_certificates.iter().map(|certificate| {
-        json!({ "holder": certificate.holder, "at_us": certificate.at.0, "rejected_connections": certificate.rejections })
-    });
-    json!({
-        "out_of_sync": out_of_sync.collect::<Vec<_>>(),
-        "leaderless": health.leaderless,
-        "expired_certificates": certificates.collect::<Vec<_>>(),
     })
 }
 

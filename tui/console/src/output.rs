@@ -4,7 +4,8 @@ use std::borrow::Cow;
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tribunal::trace::keys::{is_plain, one_line};
+pub use tribunal::escape::shown;
+use tribunal::trace::keys::one_line;
 
 use crate::problem::{ExitVerdict, Problem};
 
@@ -55,21 +56,6 @@ pub fn print(text: &str) -> Result<ExitVerdict, Problem> {
 pub fn line(text: &str) -> Result<(), Problem> {
     let mut out = io::stdout().lock();
     written(writeln!(out, "{}", shown(text.trim_end())).and_then(|()| out.flush()))
-}
-
-/// Escapes control characters, so that user-supplied text cannot control the terminal. Escaping keeps a JSON document valid.
-pub fn shown(text: &str) -> Cow<'_, str> {
-    let is_harmless = |letter: char| is_plain(letter) || letter == '\n' || letter == '\t';
-    if text.chars().all(is_harmless) {
-        return Cow::Borrowed(text);
-    }
-    let escape = |letter: char| match letter {
-        _ if is_harmless(letter) => letter.to_string(),
-        '\0'..' ' => letter.escape_default().to_string(),
-        // A JSON string may contain the remaining characters unescaped, so they need an escape sequence that JSON accepts.
-        _ => format!("\\u{:04x}", u32::from(letter)),
-    };
-    Cow::Owned(text.chars().map(escape).collect())
 }
 
 /// Escapes control characters and line breaks, so that a record key cannot imitate a line of the verdict.

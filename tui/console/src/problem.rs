@@ -7,6 +7,7 @@ use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 use tribunal::scenario::{Scenario, ScenarioError};
 use tribunal::trace::keys::is_plain;
 use tribunal::{Verdict, VerdictStatus};
+use tribunal_serve::SetupError;
 
 use crate::files::PathError;
 use crate::output::shown;
@@ -128,6 +129,16 @@ impl From<PathError> for Problem {
                 Self::with_help(error.to_string(), format!("choose a different path for {option}"))
             }
             PathError::Unwritable { .. } => Self::new(error.to_string()),
+        }
+    }
+}
+
+impl From<SetupError> for Problem {
+    fn from(error: SetupError) -> Self {
+        match error {
+            SetupError::Scenario(error) => error.into(),
+            SetupError::Other { message, help } => Self::Other { message, help },
+            other => Self::new(other.to_string()),
         }
     }
 }

@@ -1,35 +1,10 @@
 //! Prints the parts of a [`Verdict`] that all commands have in common.
 
-use serde_json::{Value, json};
-use tribunal::{FailureReason, Verdict};
+use tribunal::Verdict;
+pub use tribunal_serve::json::of_verdict as json;
 
 use crate::output::{self, in_line};
 use crate::problem::Problem;
-
-/// Returns the `verdict` object of every command's JSON output. Other programs depend on its keys.
-pub fn json(verdict: &Verdict) -> Value {
-    let reasons = |reasons: &[FailureReason]| -> Vec<Value> {
-        let reason = |reason: &FailureReason| {
-            json!({
-                "check": reason.check,
-                "kind": reason.kind.name(),
-                "summary": reason.summary,
-                "detail": reason.detail,
-                "subject": reason.subject,
-                "step": reason.step.map(|step| step.0),
-            })
-        };
-        reasons.iter().map(reason).collect()
-    };
-    json!({
-        "status": verdict.status().word(),
-        "failures": reasons(&verdict.failures),
-        "allowed": reasons(&verdict.allowed),
-        "doubts": verdict.doubts,
-        "warnings": verdict.warnings,
-        "not_tested": verdict.not_tested,
-    })
-}
 
 /// Returns the failures that a report must show before anything else. The report lists the violated checks further down, so the
 /// first of them comes first only if the exit status does not reveal it.

@@ -2,7 +2,7 @@
 //!
 //! * [`prompt`] parses and executes the commands, and `input` and `edit` read them.
 //! * `served` connects the shell and the control port to a served cluster, and `pair` runs two such clusters.
-//! * `test` runs an application against a served cluster and reports the result.
+//! * `test` is the command line of `tribunal test`, whose runner is in `tribunal-serve`.
 //!
 //! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable API.
 

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use tribunal_console::problem::Problem;
 use tribunal_serve::control::ControlErrorKind;
+use tribunal_serve::control::api::{ApiRequest, ApiResult};
 
-use super::api::{ApiRequest, ApiResult};
 use super::session::ServedSession;
 use crate::prompt::{Completer, LineReply};
 

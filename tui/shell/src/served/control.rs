@@ -1,240 +1,65 @@
-//! The control port (`--control`), through which programs inspect and control a served cluster. Each request and each response is a
-//! JSON object on one line.
-//!
-//! A request with the key `op` belongs to the [control API](super::api). Without that key, `{"command": "crash b1"}` runs a shell
-//! command, and `{"fault": "crash = …"}` injects a fault written in the scenario format. If the cluster is secured, each request
-//! also needs the key `token`.
-//!
-//! Invariant: the control port listens only on the loopback interface or on a Unix socket, and it closes any connection whose first
-//! line is not JSON. A web page in a browser therefore cannot send commands, because its requests start with an HTTP request line.
+//! Connects the control port to the shell, which executes the port's commands.
 
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
-use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
-use std::time::Duration;
+use std::ops::ControlFlow;
 
-use crate::prompt::{AfterLine, LineReply};
-use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde_json::json;
 use tribunal_console::problem::Problem;
 use tribunal_serve::Caller;
-use tribunal_serve::control::{Condition, ControlError, ControlErrorKind};
+use tribunal_serve::control::ControlErrorKind;
+use tribunal_serve::control::api::{ApiRequest, ApiResult};
+use tribunal_serve::control::port::{self, ControlHandler};
 use tribunal_serve::security::ControlToken;
 
-use super::api::{self, ApiRequest, ApiResult};
 use super::console::Console;
+use crate::prompt::{AfterLine, LineReply};
 
-/// The maximum length of a request line, in bytes.
-const LINE_MAX: u64 = 1 << 20;
-
-/// The timeout of a `wait` that does not specify one.
-const WAIT_DEFAULT: Duration = Duration::from_secs(30);
-
-/// A request of a program.
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum ControlOrder {
-    /// A shell command.
-    Command(String),
-    /// The keys of a `[[faults]]` table, one per line and without `at`.
-    Fault(String),
-    /// An operation of the control API, and the cluster that it is for.
-    #[serde(skip)]
-    Api(Option<String>, ApiRequest),
-}
-
-/// The keys of the operation `command`.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct CommandRequest {
-    line: String,
-}
-
-/// A request and the channel for its result.
-type Asked = (ControlOrder, SyncSender<ApiResult>);
-
-/// The control port, which collects the commands from all connections.
+/// A control port that passes its requests to a [`Console`].
 pub struct Control {
-    orders: Receiver<Asked>,
+    port: port::Control,
     /// The TCP address or socket path on which the control port listens.
     pub address: String,
-    /// Set when the port is dropped, so that the thread that accepts connections ends.
-    is_closed: Arc<AtomicBool>,
-    /// The path of the Unix socket, which is removed when the program exits.
-    file: Option<PathBuf>,
 }
 
-impl Drop for Control {
-    fn drop(&mut self) {
-        self.is_closed.store(true, Ordering::Relaxed);
-        match &self.file {
-            Some(file) => drop(std::fs::remove_file(file)),
-            // `tribunal test --repeat` opens a port for each run. A last connection makes the blocked `accept` return.
-            None => drop(TcpStream::connect(&self.address)),
-        }
+impl From<port::Control> for Control {
+    fn from(port: port::Control) -> Self {
+        Self { address: port.address.clone(), port }
     }
 }
 
 impl Control {
     /// Listens on a port of 127.0.0.1 or on a new Unix socket. If `token` is set, every request must contain that token.
-    ///
-    /// Returns an error if the port is in use or the socket file already exists.
     pub fn open(address: &str, token: Option<ControlToken>, caller: &Caller) -> Result<Self, Problem> {
-        let ((sender, orders), is_closed) = (channel(), Arc::<AtomicBool>::default());
-        let failed = |why: std::io::Error| Problem::new(format!("--control {address}: {why}"));
-        if let Ok(port) = address.parse::<u16>() {
-            let listener = TcpListener::bind(("127.0.0.1", port)).map_err(failed)?;
-            let (address, ends) = (listener.local_addr().map_err(failed)?.to_string(), Arc::clone(&is_closed));
-            let accept = move || {
-                let (stream, _) = listener.accept().ok().filter(|_| !ends.load(Ordering::Relaxed))?;
-                // With Nagle's algorithm, the end of a response would wait for the client's delayed acknowledgment.
-                let _ = stream.set_nodelay(true);
-                Some(stream)
-            };
-            serve(accept, TcpStream::try_clone, sender, token, caller);
-            return Ok(Self { orders, address, is_closed, file: None });
-        }
-        #[cfg(unix)]
-        {
-            use std::os::unix::net::{UnixListener, UnixStream};
-
-            let listener = UnixListener::bind(address).map_err(failed)?;
-            serve(move || listener.accept().ok().map(|(stream, _)| stream), UnixStream::try_clone, sender, token, caller);
-            Ok(Self { orders, address: address.to_owned(), is_closed, file: Some(address.into()) })
-        }
-        #[cfg(not(unix))]
-        Err(Problem::new(format!("--control requires a port number on this platform, but got `{address}`")))
+        Ok(port::Control::open(address, token, caller)?.into())
     }
 
     /// Executes the pending control commands. Returns `false` if the program should exit.
     pub fn obey(&self, session: &mut dyn Console) -> bool {
-        while let Ok((order, answer)) = self.orders.try_recv() {
-            let (reply, kind) = match order {
-                ControlOrder::Command(line) => (session.execute(&line), ControlErrorKind::Rejected),
-                ControlOrder::Fault(keys) => (session.strike(&keys), ControlErrorKind::InvalidFault),
-                ControlOrder::Api(cluster, request) => {
-                    drop(answer.send(session.request(cluster.as_deref(), request)));
-                    continue;
-                }
-            };
-            let LineReply { text, is_error, next } = reply;
-            let result = match next {
-                AfterLine::Watch(_) => Err(kind.error("`watch` requires a terminal; use `save FILE` to save the run instead")),
-                AfterLine::Continue | AfterLine::Quit if is_error => Err(kind.error(text)),
-                AfterLine::Continue | AfterLine::Quit => Ok(json!({ "text": text })),
-            };
-            // The client may disconnect before it receives the response.
-            let _ = answer.send(result);
-            if matches!(next, AfterLine::Quit) {
-                return false;
-            }
-        }
-        true
+        self.port.obey(&mut ShellHandler(session))
     }
 }
 
-/// Accepts connections and handles each on a separate thread, because a program may be idle for a long time between commands.
-#[allow(clippy::disallowed_methods, reason = "these threads only wait for external programs, so runs stay deterministic")]
-fn serve<S: Read + Write + Send + 'static>(
-    accept: impl Fn() -> Option<S> + Send + 'static,
-    copy: fn(&S) -> std::io::Result<S>,
-    orders: Sender<Asked>,
-    token: Option<ControlToken>,
-    caller: &Caller,
-) {
-    let caller = caller.clone();
-    std::thread::spawn(move || {
-        while let Some(stream) = accept() {
-            let (orders, token, caller) = (orders.clone(), token.clone(), caller.clone());
-            std::thread::spawn(move || {
-                if let Ok(input) = copy(&stream) {
-                    // Ignore errors, which only mean that the connection was lost.
-                    let _ = talk(BufReader::new(input), stream, &orders, token.as_ref(), &caller);
-                }
-            });
-        }
-    });
-}
+struct ShellHandler<'a>(&'a mut dyn Console);
 
-/// A request that cannot be executed.
-enum Rejection {
-    /// The request is a valid operation in form, so the connection stays open.
-    Operation(String),
-    /// The peer is not a client of this API, or it is not authorized.
-    Connection(String),
-}
-
-/// Parses a request. The token is checked and removed here, so that it cannot reach the cluster, a trace or a session.
-fn parse(line: &[u8], token: Option<&ControlToken>) -> Result<ControlOrder, Rejection> {
-    let malformed = |why: serde_json::Error| {
-        let why = if line.len() as u64 >= LINE_MAX { "the request is longer than 1 MiB".to_owned() } else { why.to_string() };
-        Rejection::Connection(format!("{why}; expected a line such as {{\"op\": \"topics\"}} or {{\"command\": \"crash b1\"}}"))
-    };
-    let mut request: Map<String, Value> = serde_json::from_slice(line).map_err(malformed)?;
-    if let Some(token) = token {
-        let help = "the key `token` must hold the content of the file control.token in the directory of --tls or --passwords";
-        match request.remove("token") {
-            Some(Value::String(presented)) if token.matches(&presented) => {}
-            Some(_) => return Err(Rejection::Connection(format!("wrong token: {help}"))),
-            None => return Err(Rejection::Connection(format!("the cluster is secured, so each request needs a token: {help}"))),
-        }
+impl ControlHandler for ShellHandler<'_> {
+    fn run_command(&mut self, line: &str) -> (ApiResult, ControlFlow<()>) {
+        let reply = self.0.execute(line);
+        let next = if matches!(reply.next, AfterLine::Quit) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) };
+        (to_api_result(reply, ControlErrorKind::Rejected), next)
     }
-    if request.contains_key("op") {
-        parse_operation(request).map_err(|why| Rejection::Operation(why.to_string()))
-    } else {
-        serde_json::from_value(request.into()).map_err(malformed)
+
+    fn inject_fault(&mut self, keys: &str) -> ApiResult {
+        to_api_result(self.0.strike(keys), ControlErrorKind::InvalidFault)
+    }
+
+    fn handle_request(&mut self, cluster: Option<&str>, request: ApiRequest) -> ApiResult {
+        self.0.request(cluster, request)
     }
 }
 
-fn parse_operation(mut request: Map<String, Value>) -> Result<ControlOrder, serde_json::Error> {
-    request.retain(|_, value| !value.is_null());
-    let cluster: Option<String> = request.remove("cluster").map(serde_json::from_value).transpose()?;
-    if request.get("op").is_none_or(|operation| operation != "command") {
-        return Ok(ControlOrder::Api(cluster, serde_json::from_value(request.into())?));
+fn to_api_result(LineReply { text, is_error, next }: LineReply, kind: ControlErrorKind) -> ApiResult {
+    match next {
+        AfterLine::Watch(_) => Err(kind.error("`watch` requires a terminal; use `save FILE` to save the run instead")),
+        AfterLine::Continue | AfterLine::Quit if is_error => Err(kind.error(text)),
+        AfterLine::Continue | AfterLine::Quit => Ok(json!({ "text": text })),
     }
-    request.remove("op");
-    let CommandRequest { line } = serde_json::from_value(request.into())?;
-    // The shell of two clusters sends a line to the cluster that its first word names.
-    Ok(ControlOrder::Command(cluster.into_iter().chain([line]).collect::<Vec<_>>().join(" ")))
-}
-
-fn talk(
-    mut input: impl BufRead,
-    mut output: impl Write,
-    orders: &Sender<Asked>,
-    token: Option<&ControlToken>,
-    caller: &Caller,
-) -> std::io::Result<()> {
-    let mut respond = |result: ApiResult| output.write_all((api::response(result) + "\n").as_bytes());
-    let invalid = |why: String| Err(ControlErrorKind::InvalidRequest.error(why));
-    loop {
-        let mut line = Vec::new();
-        if input.by_ref().take(LINE_MAX).read_until(b'\n', &mut line)? == 0 {
-            return Ok(());
-        }
-        match parse(&line, token) {
-            Ok(order) => respond(execute(order, orders, caller))?,
-            Err(Rejection::Operation(why)) => respond(invalid(why))?,
-            Err(Rejection::Connection(why)) => return respond(invalid(why)),
-        }
-    }
-}
-
-/// Passes a request to the cluster's thread and returns the result. A `wait` polls from this thread, so that it delays no other
-/// connection.
-fn execute(order: ControlOrder, orders: &Sender<Asked>, caller: &Caller) -> ApiResult {
-    let ask = |order: ControlOrder| -> Result<Value, ControlError> {
-        let stopped = || ControlErrorKind::Unavailable.error("the cluster has stopped");
-        let (answer, answered) = sync_channel(1);
-        orders.send((order, answer)).map_err(|_| stopped())?;
-        caller.call();
-        answered.recv().map_err(|_| stopped())?
-    };
-    let ControlOrder::Api(cluster, request @ ApiRequest::Wait { until, timeout_ms }) = &order else { return ask(order) };
-    let timeout = timeout_ms.map_or(WAIT_DEFAULT, Duration::from_millis);
-    until.parse::<Condition>()?.wait(timeout, || ask(ControlOrder::Api(cluster.clone(), request.clone())).map(drop))?;
-    Ok(json!({}))
 }

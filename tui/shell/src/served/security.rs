@@ -10,6 +10,8 @@ use tribunal::scenario::{Scenario, is_user_name};
 use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::output;
 use tribunal_console::problem::Problem;
+#[doc(hidden)]
+pub use tribunal_serve::runner::users_of;
 use tribunal_serve::security::{ControlToken, MECHANISMS_KEY, OAUTHBEARER, Protected, Protection, Protocol, UserFiles};
 
 #[derive(Args, Clone, Debug)]
@@ -40,12 +42,6 @@ pub fn check_name(name: &str) -> Result<(), Problem> {
     let help = "a user name starts with a letter, followed by letters, digits, `_`, `-` or `.`; passwords are read from \
      files, never from the command line";
     if name.is_empty() { Err(Problem::with_help("--user requires a valid user name", help)) } else { Ok(()) }
-}
-
-/// Returns the names of the scenario's users that can authenticate.
-pub fn users_of(scenario: Option<&Scenario>) -> Vec<&str> {
-    let users = scenario.into_iter().flat_map(|scenario| &scenario.security.users);
-    users.filter(|user| user.can_log_in()).map(|user| user.name.as_str()).collect()
 }
 
 impl SecurityOptions {

@@ -5,8 +5,8 @@ use std::path::Path;
 use crate::prompt::{AfterLine, Completer, LineReply, PromptSession};
 use tribunal_console::problem::Problem;
 use tribunal_serve::control::ControlErrorKind;
+use tribunal_serve::control::api::{ApiRequest, ApiResult};
 
-use super::api::{ApiRequest, ApiResult};
 use super::console::Console;
 use super::routing::{Route, Router};
 use super::{print_notes, print_refusals};

@@ -1,16 +1,11 @@
-//! `tribunal test` tests an application under faults. The command starts the cluster, runs the application, injects the scenario's
-//! faults and reports what happened to the application's records.
+//! The command line of `tribunal test`. This module parses the options, connects `tribunal_serve::runner` to the shell and the
+//! terminal, and prints the results.
 
-mod answers;
-mod expected;
+mod flags;
 mod foreground;
 mod outputs;
-mod process;
-mod report;
 mod two;
-mod user;
 
-use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
@@ -19,27 +14,27 @@ use std::time::Duration as Wait;
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use tribunal::event::counted;
-use tribunal::live::outside::Gate;
-use tribunal::live::{ClusterText, Live};
+use tribunal::live::Live;
 use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Timestamp};
-use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason, Requirements, Verdict};
+use tribunal::trial::verdict::Allowance;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{output, source};
-use tribunal_serve::application::{TopicRecords, Watched};
 use tribunal_serve::control::ClusterControl;
-use tribunal_serve::security::ControlToken;
-use tribunal_serve::{Advertised, Caller, Listen, Opened};
+use tribunal_serve::runner::{
+    self, ApplicationExit, ApplicationProcess, ClusterVerdict, ExpectedCount, ExpectedPairs, ExpectedValues, InputElsewhere,
+    Interrupt, LastValues, TestCluster, TestPlan, head_start,
+};
+use tribunal_serve::{Advertised, Caller, Host, Listen, Opened};
 
 use crate::pair::thread::LineEnd;
 use crate::pair::{self, ClusterAddress};
 use crate::prompt::PromptSession;
 use crate::served::control::Control;
+use crate::served::print_refusals;
+use crate::served::security::check_name;
 use crate::served::session::ServedSession;
-use crate::served::{print_refusals, without_effect};
-use answers::HarmedAnswers;
-use expected::{ExpectedCount, ExpectedPairs, ExpectedValues, LastValues};
-use process::{ApplicationExit, ApplicationProcess, Interrupt};
+use foreground::Foreground;
 use two::TwoTests;
 
 /// Run your application against a simulated cluster, inject the faults of a scenario, and check what happened to the application's
@@ -80,10 +75,10 @@ pub struct Test {
     /// Inject a fault into the responses of one API. OffsetCommit=drop processes the request and then closes the connection,
     /// Produce=2s delays the response, and Produce=NOT_ENOUGH_REPLICAS rejects the request. You can append these options, separated
     /// by commas: times=3 or always, from=2 (start at the second request), client=ID, topic=orders or orders-0, and group=ID.
-    #[arg(long = "response-fault", alias = "answer", value_name = "API=FAULT", value_parser = answers::read)]
+    #[arg(long = "response-fault", alias = "answer", value_name = "API=FAULT", value_parser = flags::read)]
     answer: Vec<String>,
     #[command(flatten)]
-    user: user::UserOptions,
+    user: flags::UserOptions,
     /// The port of the first broker. The other brokers use consecutive ports. If you specify 0, each broker gets a free port. For
     /// two clusters, specify two ports, as in 9092,9192.
     #[arg(long, default_value = "0", value_delimiter = ',')]
@@ -123,15 +118,6 @@ fn allowances() -> impl TypedValueParser<Value = Allowance> {
         .try_map(|name| Allowance::from_name(&name).ok_or("unknown kind of problem"))
 }
 
-/// The time for which the cluster keeps running after the application exits, so that in-flight responses and replication can
-/// complete.
-const SETTLING: Duration = Duration::from_millis(100);
-/// The maximum delay between a trigger event and the fault that it triggers, when the test is repeated with `--repeat`. The delay
-/// is long enough to span several client calls, but short enough for the fault to fire before the application exits.
-const LATER_MAX: Duration = Duration::from_millis(200);
-/// The polling interval and the number of attempts when waiting for the remaining clients to disconnect.
-const FAREWELL: (Duration, u32) = (Duration::from_millis(50), 20);
-
 /// One run of the application.
 #[derive(Clone, Copy, Debug)]
 struct Round {
@@ -141,40 +127,22 @@ struct Round {
     may_record: bool,
 }
 
+/// The running application, which holds the terminal's foreground.
+struct ForegroundApplication {
+    process: ApplicationProcess,
+    /// Reclaims the terminal after the application has exited.
+    _foreground: Option<Foreground>,
+}
+
 /// The state of a cluster while the application runs.
 struct UnderTest {
     session: ServedSession,
-    caller: Caller,
-    answers: Vec<HarmedAnswers>,
-    /// The environment variables that tell the application how to connect. Each name starts with `KAFKA_`.
-    variables: Vec<(&'static str, OsString)>,
-    /// The credentials, if the cluster is secured.
-    folder: Option<user::UserFolder>,
-}
-
-/// The verdict for one cluster.
-struct ClusterVerdict {
-    verdict: Verdict,
-    rows: String,
-    json: serde_json::Value,
-}
-
-/// The input records of an `--each` whose input topic is in the other cluster.
-type InputElsewhere = (TopicRecords, ExpectedPairs);
-
-/// Returns a variable's name for a specific cluster. For example, `KAFKA_BOOTSTRAP_SERVERS` becomes `WEST_BOOTSTRAP_SERVERS` for
-/// the cluster `west`.
-fn variable_of(cluster: &str, variable: &str) -> String {
-    variable.replacen("KAFKA", &cluster.to_ascii_uppercase().replace('-', "_"), 1)
+    cluster: TestCluster,
 }
 
 impl UnderTest {
-    fn variables_as(&self, cluster: &str) -> Vec<(String, OsString)> {
-        self.variables.iter().map(|(name, value)| (variable_of(cluster, name), value.clone())).collect()
-    }
-
     fn parts(&mut self) -> (&mut Live, &ClusterControl) {
-        (self.session.prompt.live_mut(), self.session.control.as_ref().expect("a tested cluster always has a control API"))
+        split_session(&mut self.session)
     }
 
     fn end_of_command(&mut self) {
@@ -184,18 +152,7 @@ impl UnderTest {
     /// Keeps the cluster running briefly after the application has exited.
     fn settle(&mut self, end: &ApplicationExit) {
         let (live, control) = self.parts();
-        live.wait(SETTLING);
-        if *end == ApplicationExit::Interrupted {
-            return;
-        }
-        // Child processes that the application left running may still have work to finish.
-        for _ in 0..FAREWELL.1 {
-            if control.seen().borrow().connected.iter().all(BTreeSet::is_empty) {
-                break;
-            }
-            live.wait(FAREWELL.0);
-        }
-        control.settle(live);
+        runner::settle(live, control, end);
     }
 }
 
@@ -214,7 +171,7 @@ impl Test {
 
     /// Calls `run` for each repetition. `run` executes the application once and returns whether the test passed.
     fn repeat(&self, run: impl Fn(Round, &Interrupt) -> Result<bool, Problem>) -> Result<ExitVerdict, Problem> {
-        let interrupt = process::catch_signals()?;
+        let interrupt = catch_signals()?;
         let mut failed = Vec::new();
         let mut runs = 0;
         for number in 0..self.repeat {
@@ -249,7 +206,7 @@ impl Test {
     ) -> Result<bool, Problem> {
         let start = (round, tribunal_serve::now(), head_start(scenario.into_iter(), round.seed));
         let (mut under, Opened { caller, bootstrap, .. }) = self.begin(scenario, address, start, None)?;
-        let (variables, is_secured) = (under.variables_as("kafka"), under.folder.is_some());
+        let (variables, is_secured) = (under.cluster.variables_as("kafka"), under.cluster.is_secured());
         let (mut application, control) = self.start_command((&bootstrap, is_secured), variables, &caller, interrupt)?;
         let (end, took) = loop {
             under.session.serve_clients();
@@ -257,7 +214,7 @@ impl Test {
             // The test ends with the application, so `quit` has no effect.
             control.obey(&mut under.session);
             print_refusals(&caller);
-            if let Some(end) = application.end() {
+            if let Some(end) = application.process.end() {
                 break end;
             }
             if under.session.live().is_over() {
@@ -267,12 +224,29 @@ impl Test {
         under.end_of_command();
         under.settle(&end);
         let told = self.judge(&mut under, (scenario, wanted), Vec::new(), (round.seed, end, took));
-        output::line(&if self.json { told.json.to_string() } else { format!("{}\n{}", told.rows, told.verdict.conclusion()) })?;
+        self.print(&told)?;
         self.keep(under.session.live(), round, told.verdict.failures.is_empty())?;
         Ok(told.verdict.failures.is_empty())
     }
 
-    /// Starts a cluster and opens its brokers' ports. `line` is the link to the other cluster, if there are two clusters.
+    /// Converts the options to the runner's form.
+    fn plan(&self) -> TestPlan {
+        let mut plan = TestPlan::default();
+        plan.command = self.command.clone();
+        plan.timeout = Wait::from_secs(self.timeout);
+        plan.is_quiet = self.json;
+        plan.user.user = self.user.user.clone();
+        plan.user.tls = self.user.tls;
+        plan.user.mtls = self.user.mtls;
+        plan.response_faults = self.answer.clone();
+        plan.allow = self.allow.clone();
+        plan.count = self.count.clone();
+        plan.each = self.each.clone();
+        plan.within = self.within;
+        plan
+    }
+
+    /// Starts a cluster with a shell. `line` is the link to the other cluster, if there are two clusters.
     fn begin(
         &self,
         scenario: Option<&Scenario>,
@@ -280,103 +254,40 @@ impl Test {
         (round, now, head_start): (Round, Timestamp, Duration),
         line: Option<LineEnd>,
     ) -> Result<(UnderTest, Opened), Problem> {
-        let (cluster, _) = ClusterText::served(scenario, now)?;
-        let cluster = cluster.with_later_faults(part_of(LATER_MAX, round.seed));
-        let (cluster, folder) = self.user.apply(cluster, scenario)?;
-        let mut live = Live::start_cluster(round.seed, cluster)?;
-        // Faults are scheduled on the cluster's clock, so delaying the application's start makes them fire earlier in its run.
-        live.wait(head_start);
-        if let Some(file) = self.session.as_deref().filter(|_| round.may_record) {
-            live.record_session(file).map_err(Problem::new)?;
-        }
-        let (mut watched_by, started) = (None, live.now());
-        let gate = |mut host: tribunal_serve::Host| -> Box<dyn Gate> {
-            line.into_iter().for_each(|line| line.connect(&mut host, started));
-            let (watched, _) = Watched::new(host);
-            watched_by = Some(watched.monitor());
-            Box::new(watched)
-        };
+        self.user.user.as_deref().map_or(Ok(()), check_name)?;
+        let mut plan = self.plan();
+        plan.session = self.session.clone().filter(|_| round.may_record);
         let listen = Listen { host: "127.0.0.1", port: address.port, advertised: address.advertised.as_ref() };
-        let protection = folder.as_ref().map(|folder| &folder.protection);
-        let (opened, protected) =
-            tribunal_serve::open_protected(&mut live, listen, protection, gate).map_err(|error| Problem::new(error.to_string()))?;
-        let monitor = watched_by.ok_or_else(|| Problem::new("internal error: the cluster started without an observer"))?;
-        let cluster = scenario.filter(|_| self.second.is_some()).map_or("kafka", |scenario| &scenario.name);
-        let mut control = ClusterControl::new(monitor, scenario.cloned(), &variable_of(cluster, "KAFKA_BOOTSTRAP_SERVERS"));
-        let injected = answers::strike(&mut live, &self.answer)?;
-        injected.iter().for_each(|answer| control.name_fault(usize::from(answer.fault.0), &answer.text));
-        let answers = answers::of_scenario(scenario).into_iter().chain(injected).collect();
-        let mut variables = vec![("KAFKA_BOOTSTRAP_SERVERS", opened.bootstrap.clone().into())];
-        variables.extend(folder.iter().flat_map(|folder| self.user.variables(folder, &protected, live.world())));
+        let connect = line.map(|line| move |host: &mut Host, started| line.connect(host, started));
+        let (cluster, live, control, opened) = plan.begin(scenario, listen, (round.seed, now, head_start), connect)?;
         let session = ServedSession { prompt: PromptSession::of(live), control: Some(control) };
-        Ok((UnderTest { session, caller: opened.caller.clone(), answers, variables, folder }, opened))
+        Ok((UnderTest { session, cluster }, opened))
     }
 
-    /// Opens the control port, and starts the application with `variables`, `BOOTSTRAP_SERVERS` and `TRIBUNAL_CONTROL` in its
-    /// environment. `caller` is woken when the application sends a control request or exits.
+    /// Opens the control port, and starts the application in the terminal's foreground.
     fn start_command(
         &self,
         (bootstrap, is_secured): (&str, bool),
-        mut variables: Vec<(String, OsString)>,
+        variables: Vec<(String, OsString)>,
         caller: &Caller,
         interrupt: &Interrupt,
-    ) -> Result<(ApplicationProcess, Control), Problem> {
-        let token = is_secured.then(ControlToken::generate);
-        variables.extend(token.as_ref().map(|token| ("TRIBUNAL_CONTROL_TOKEN".to_owned(), token.secret().into())));
-        let control = Control::open("0", token, caller)?;
-        variables.push(("TRIBUNAL_CONTROL".to_owned(), control.address.clone().into()));
-        variables.push(("BOOTSTRAP_SERVERS".to_owned(), bootstrap.into()));
-        let limit = Wait::from_secs(self.timeout);
-        Ok((ApplicationProcess::start(&self.command, variables, limit, self.json, (caller.clone(), interrupt))?, control))
+    ) -> Result<(ForegroundApplication, Control), Problem> {
+        let (process, port) = self.plan().start_command((bootstrap, is_secured), variables, caller, interrupt)?;
+        Ok((ForegroundApplication { _foreground: Foreground::give_to(process.id()), process }, port.into()))
     }
 
-    /// Returns the requirements that the options specify for one cluster.
-    fn requirements(&self, wanted: &[ExpectedValues], across: Vec<InputElsewhere>) -> Requirements {
-        let all = self.allow.iter().copied().fold(Requirements::default(), Requirements::allow);
-        let all = self.count.iter().fold(all, |all, count| all.count(&count.topic, count.records));
-        let all = self.each.iter().fold(all, |all, each| all.each(&each.from, &each.to));
-        let all = across
-            .into_iter()
-            .fold(all, |all, (input, ExpectedPairs { from, to })| all.each_of(input, two::topic_of(&to), [&from, &to]));
-        let all = wanted.iter().fold(all, |all, wanted| all.last_values(&wanted.topic, wanted.values.clone()));
-        self.within.into_iter().fold(all, |all, limit| all.within(Duration(u64::try_from(limit.as_micros()).unwrap_or(u64::MAX))))
-    }
-
-    /// Computes the verdict for one cluster. `across` contains the input records of each `--each` whose input topic is in the other
-    /// cluster.
     fn judge(
         &self,
         under: &mut UnderTest,
-        (scenario, wanted): (Option<&Scenario>, &[ExpectedValues]),
+        expected: (Option<&Scenario>, &[ExpectedValues]),
         across: Vec<InputElsewhere>,
-        (seed, end, took): (u64, ApplicationExit, Wait),
+        run: (u64, ApplicationExit, Wait),
     ) -> ClusterVerdict {
-        let (mut answers, notes) = (std::mem::take(&mut under.answers), under.caller.take_notes());
-        let (live, control) = under.parts();
-        let effects = live.fault_effects();
-        for answer in &mut answers {
-            answer.count = effects.get(usize::from(answer.fault.0)).map_or(0, |fault| fault.effect.answers());
-        }
-        let mut verdict = control.verdict(live, &self.requirements(wanted, across));
-        let seen = control.seen().borrow();
-        if !end.is_success() {
-            let summary = if end == ApplicationExit::Interrupted { "the test was interrupted" } else { "the application failed" };
-            verdict.fail_first(FailureReason::new("command", FailureKind::ApplicationFailed, summary));
-        }
-        verdict.warnings.extend(notes);
-        let connected = seen.connected.iter().flatten().cloned().collect::<Vec<_>>().join(", ");
-        if !connected.is_empty() {
-            verdict.warnings.push(format!(
-                "these clients were terminated because they were still connected after the application exited: {}",
-                output::in_line(&connected)
-            ));
-        }
-        let keys = scenario.into_iter().flat_map(without_effect);
-        verdict.warnings.extend(keys.map(|key| format!("this Kafka setting has no effect in the simulator: {key}")));
-        let (findings, account) = (seen.applications.findings(live.names()), seen.applications.summary());
-        let report =
-            report::TestReport { verdict: &verdict, findings, account, answers, refusals: seen.refusals.counted(), end, took };
-        ClusterVerdict { rows: report.rows(), json: report.json(seed), verdict }
+        self.plan().judge(&mut under.cluster, split_session(&mut under.session), expected, across, run)
+    }
+
+    fn print(&self, result: &ClusterVerdict) -> Result<(), Problem> {
+        output::line(&if self.json { result.json.to_string() } else { format!("{}\n{}", result.rows, result.verdict.conclusion()) })
     }
 
     /// Writes the `--record` and `--session` files if this repetition of the test is the one that should be saved.
@@ -402,22 +313,19 @@ impl Test {
     }
 }
 
-/// Returns how long the cluster runs before the application starts. The delay is zero for the first seed. The delay is always less
-/// than half the time until the first fault, so that the application still encounters that fault.
-fn head_start<'s>(scenarios: impl Iterator<Item = &'s Scenario>, seed: u64) -> Duration {
-    let faults = scenarios.flat_map(|scenario| &scenario.faults);
-    let times = faults.filter_map(|fault| fault.when.time());
-    part_of(Duration(times.min().unwrap_or_default().0 / 2), seed)
+fn split_session(session: &mut ServedSession) -> (&mut Live, &ClusterControl) {
+    (session.prompt.live_mut(), session.control.as_ref().expect("a tested cluster always has a control API"))
 }
 
-/// Returns a duration between zero and `longest`, derived from the seed. The duration is zero for the first seed.
-fn part_of(longest: Duration, seed: u64) -> Duration {
-    // Multiplying by the golden ratio spreads even a few consecutive seeds evenly over the range.
-    Duration(longest.0 * (seed.wrapping_sub(1).wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 54) / 1_024)
-}
-
-impl ApplicationExit {
-    fn is_success(&self) -> bool {
-        matches!(self, Self::Exited(Some(0)))
+/// Installs the signal handlers and returns the flag that they set. A second signal exits the program immediately.
+fn catch_signals() -> Result<Interrupt, Problem> {
+    let flag = Interrupt::default();
+    #[cfg(unix)]
+    for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM, signal_hook::consts::SIGHUP] {
+        // Register the conditional handler first, because it must check the flag before the other handler sets it on the first
+        // signal.
+        signal_hook::flag::register_conditional_shutdown(signal, 130, Interrupt::clone(&flag))?;
+        signal_hook::flag::register(signal, Interrupt::clone(&flag))?;
     }
+    Ok(flag)
 }

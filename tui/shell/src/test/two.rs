@@ -2,16 +2,14 @@
 
 use std::sync::Arc;
 
-use serde_json::{Map, Value, json};
 use tribunal::scenario::Scenario;
-use tribunal::{FailureKind, FailureReason, Verdict};
 use tribunal_console::problem::Problem;
-use tribunal_console::{output, verdict};
 use tribunal_serve::Caller;
+use tribunal_serve::runner::{
+    ApplicationExit, ExpectedPairs, ExpectedValues, InputElsewhere, Interrupt, LastValues, combine_verdicts, head_start, topic_of,
+};
 
-use super::expected::{ExpectedPairs, ExpectedValues, LastValues};
-use super::process::{ApplicationExit, Interrupt};
-use super::{ClusterVerdict, InputElsewhere, Round, Test, UnderTest};
+use super::{Round, Test, UnderTest};
 use crate::pair::thread::{ClusterThread, Hosted, LineEnd, rest, start_both};
 use crate::pair::{self, ClusterAddress, file_of};
 use crate::served::print_refusals;
@@ -65,7 +63,7 @@ impl TwoTests {
     /// Runs the application once. Returns whether the test passed.
     pub(super) fn run(&self, round: Round, interrupt: &Interrupt) -> Result<bool, Problem> {
         // Both clusters use the same start time, so that a fault at 2s fires simultaneously in both.
-        let (now, head_start) = (tribunal_serve::now(), super::head_start(self.pair.iter(), round.seed));
+        let (now, head_start) = (tribunal_serve::now(), head_start(self.pair.iter(), round.seed));
         let starts = self.parts.clone().map(|part| {
             move |end: LineEnd| part.test.begin(Some(&part.scenario), &part.address, (round, now, head_start), Some(end))
         });
@@ -88,7 +86,10 @@ impl TwoTests {
                 })?,
             );
         }
-        let is_met = self.print(&clusters, &told, round.seed)?;
+        let is_link_used = clusters.iter().any(ClusterThread::is_line_crossed);
+        let combined = combine_verdicts(&self.pair, &told, is_link_used, &self.whole.allow, round.seed);
+        self.whole.print(&combined)?;
+        let is_met = combined.verdict.failures.is_empty();
         for (cluster, part) in clusters.iter().zip(self.parts.clone()) {
             cluster.ask(move |under| part.test.keep(under.session.live(), round, is_met))??;
         }
@@ -101,11 +102,11 @@ impl TwoTests {
         interrupt: &Interrupt,
     ) -> Result<(ApplicationExit, std::time::Duration), Problem> {
         let [first, _] = &two.clusters;
-        let (mut own, mut is_secured) = (first.ask(|under| under.variables_as("kafka"))?, false);
+        let (mut own, mut is_secured) = (first.ask(|under| under.cluster.variables_as("kafka"))?, false);
         for cluster in &two.clusters {
-            is_secured |= cluster.ask(|under| under.folder.is_some())?;
+            is_secured |= cluster.ask(|under| under.cluster.is_secured())?;
             let name = cluster.name.clone();
-            own.extend(cluster.ask(move |under| under.variables_as(&name))?);
+            own.extend(cluster.ask(move |under| under.cluster.variables_as(&name))?);
         }
         let (mut application, control) =
             self.whole.start_command((&first.opened.bootstrap, is_secured), own, &Caller::of_this_thread(), interrupt)?;
@@ -114,7 +115,7 @@ impl TwoTests {
             control.obey(two);
             let clusters = &two.clusters;
             clusters.iter().for_each(|cluster| print_refusals(&cluster.opened.caller));
-            if let Some(end) = application.end() {
+            if let Some(end) = application.process.end() {
                 return Ok(end);
             }
             if let Some(cluster) = clusters.iter().find(|cluster| cluster.is_over()) {
@@ -137,45 +138,6 @@ impl TwoTests {
         };
         self.across.iter().filter(|(source, _)| *source != index).map(|(_, each)| input(each)).collect()
     }
-
-    /// Prints the verdicts of both clusters. Returns whether the test passed.
-    fn print(&self, clusters: &[ClusterThread<UnderTest>; 2], told: &[ClusterVerdict], seed: u64) -> Result<bool, Problem> {
-        let named = || clusters.iter().map(|cluster| &cluster.name).zip(told);
-        let mut verdict = Verdict::of_clusters(named().map(|(name, told)| (name.as_str(), &told.verdict)));
-        let has_line_fault = self.pair.iter().any(|scenario| !scenario.line_faults().is_empty());
-        if has_line_fault && !clusters.iter().any(ClusterThread::is_line_crossed) {
-            let [west, east] = clusters.each_ref().map(|cluster| &cluster.name);
-            let summary = format!(
-                "no application used the link between the clusters, so the fault on that link tested nothing (a client of \
-                 {west} uses the link if its client.id starts with `{east}-`)"
-            );
-            verdict.failures.push(FailureReason::new("faults", FailureKind::FaultNotFired, summary));
-            verdict.allow(&self.whole.allow);
-        }
-        if self.whole.json {
-            let each: Map<String, Value> = named().map(|(name, told)| (name.clone(), told.json.clone())).collect();
-            let reasons: Vec<&str> = verdict.failures.iter().map(|failure| failure.summary.as_str()).collect();
-            let (met, whole) = (verdict.failures.is_empty(), verdict::json(&verdict));
-            output::line(&json!({ "met": met, "verdict": whole, "seed": seed, "reasons": reasons, "clusters": each }).to_string())?;
-            return Ok(met);
-        }
-        for (name, told) in named() {
-            // Indent each cluster's verdict, so that the overall verdict on the last line is the only one that is not indented.
-            output::line(&format!(
-                "\n{name}\n{}\n  {:<10} {}",
-                told.rows.trim_matches('\n'),
-                "verdict",
-                told.verdict.conclusion()
-            ))?;
-        }
-        output::line(&format!("\n{}", verdict.conclusion()))?;
-        Ok(verdict.failures.is_empty())
-    }
-}
-
-/// Removes the cluster from a name such as `east/orders`.
-pub(super) fn topic_of(named: &str) -> &str {
-    named.split_once('/').map_or(named, |(_, topic)| topic)
 }
 
 /// Assigns each option to the cluster that it refers to. Returns the `--each` expectations that span both clusters.
@@ -209,7 +171,7 @@ fn share_options(whole: &Test, pair: &[Scenario; 2], tests: &mut [Test; 2]) -> R
     for each in &whole.each {
         let ((source, from), (target, to)) = (split("--each", &each.from)?, split("--each", &each.to)?);
         if source == target {
-            give(source, &mut |test| test.each.push(ExpectedPairs { from: from.clone(), to: to.clone() }));
+            give(source, &mut |test| test.each.push(ExpectedPairs::new(&from, &to)));
         } else {
             across.push((source, each.clone()));
         }

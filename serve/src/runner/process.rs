@@ -7,17 +7,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use tribunal_console::problem::Problem;
-use tribunal_serve::Caller;
-
-use super::foreground::Foreground;
+use crate::Caller;
+use crate::SetupError;
 
 /// The interval at which the application's status is polled. The cluster keeps running in the meantime.
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
 /// The way in which the application exited.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum ApplicationExit {
+#[non_exhaustive]
+pub enum ApplicationExit {
     /// The application exited with this status. The status is `None` if a signal killed the application.
     Exited(Option<i32>),
     /// The application exceeded the timeout and was killed.
@@ -26,27 +25,18 @@ pub(super) enum ApplicationExit {
     Interrupted,
 }
 
-/// A flag that is set on Ctrl-C, on SIGTERM or when the terminal is closed.
-pub(super) type Interrupt = Arc<AtomicBool>;
-
-/// Installs the signal handlers and returns the flag that they set. A second signal exits the program immediately.
-pub(super) fn catch_signals() -> Result<Interrupt, Problem> {
-    let flag = Interrupt::default();
-    #[cfg(unix)]
-    for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM, signal_hook::consts::SIGHUP] {
-        // Register the conditional handler first, because it must check the flag before the other handler sets it on the first
-        // signal.
-        signal_hook::flag::register_conditional_shutdown(signal, 130, Arc::clone(&flag))?;
-        signal_hook::flag::register(signal, Arc::clone(&flag))?;
+impl ApplicationExit {
+    pub(super) fn is_success(&self) -> bool {
+        matches!(self, Self::Exited(Some(0)))
     }
-    Ok(flag)
 }
 
-pub(super) struct ApplicationProcess {
+/// A flag that is set on Ctrl-C, on SIGTERM or when the terminal is closed.
+pub type Interrupt = Arc<AtomicBool>;
+
+pub struct ApplicationProcess {
     id: u32,
     ended: Arc<Mutex<Option<(ApplicationExit, Duration)>>>,
-    /// Reclaims the terminal after the application has exited.
-    _foreground: Option<Foreground>,
 }
 
 impl ApplicationProcess {
@@ -60,8 +50,8 @@ impl ApplicationProcess {
         limit: Duration,
         is_quiet: bool,
         (caller, interrupt): (Caller, &Interrupt),
-    ) -> Result<Self, Problem> {
-        let Some((program, arguments)) = command.split_first() else { return Err(Problem::new("no command was given")) };
+    ) -> Result<Self, SetupError> {
+        let Some((program, arguments)) = command.split_first() else { return Err(SetupError::new("no command was given")) };
         let mut starting = Command::new(program);
         starting.args(arguments).envs(variables);
         if is_quiet {
@@ -71,13 +61,13 @@ impl ApplicationProcess {
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(&mut starting, 0);
         let child = starting.spawn().map_err(|error| {
-            Problem::with_help(
+            SetupError::with_help(
                 format!("cannot start `{program}`: {error}"),
                 "put the application's command after --, as in `tribunal test -- python3 app.py`",
             )
         })?;
         let (id, ended) = (child.id(), Arc::default());
-        let application = Self { id, ended: Arc::clone(&ended), _foreground: Foreground::give_to(id) };
+        let application = Self { id, ended: Arc::clone(&ended) };
         let interrupt = Arc::clone(interrupt);
         std::thread::spawn(move || {
             let end = wait(child, limit, &interrupt);
@@ -87,8 +77,13 @@ impl ApplicationProcess {
         Ok(application)
     }
 
+    /// Returns the process ID, which is also the ID of the application's process group.
+    pub fn id(&self) -> u32 {
+        self.id
+    }
+
     /// Returns how the application exited and how long it ran, or `None` if it is still running.
-    pub(super) fn end(&mut self) -> Option<(ApplicationExit, Duration)> {
+    pub fn end(&mut self) -> Option<(ApplicationExit, Duration)> {
         self.ended.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
@@ -123,7 +118,7 @@ fn wait(mut child: Child, limit: Duration, interrupt: &AtomicBool) -> (Applicati
 fn is_interrupted(status: ExitStatus) -> bool {
     use std::os::unix::process::ExitStatusExt as _;
 
-    status.signal() == Some(signal_hook::consts::SIGINT)
+    status.signal() == Some(rustix::process::Signal::INT.as_raw())
 }
 
 #[cfg(not(unix))]

@@ -13,9 +13,8 @@ use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use tribunal::live::Live;
-use tribunal_serve::control::{
-    ClusterControl, ControlError, ControlErrorKind, Isolation, Outage, TopicOptions, TopicRecord, create_topic,
-};
+
+use crate::control::{ClusterControl, ControlError, ControlErrorKind, Isolation, Outage, TopicOptions, TopicRecord, create_topic};
 
 /// The version of the control API.
 const API_VERSION: u32 = 1;

@@ -3,42 +3,47 @@
 use std::path::{Path, PathBuf};
 
 use tribunal::encoding::read_text;
-use tribunal_console::problem::Problem;
-use tribunal_serve::application::Contents;
+
+use crate::SetupError;
+use crate::application::Contents;
 
 /// The maximum size of an `--expect` file, in bytes.
 const FILE_MAX: u64 = 1 << 30;
 
 /// The expected number of records in a topic, such as `orders=400`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct ExpectedCount {
-    pub(super) topic: String,
-    pub(super) records: u64,
+#[non_exhaustive]
+pub struct ExpectedCount {
+    pub topic: String,
+    pub records: u64,
 }
 
 /// The expectation that each record in one topic produces one record in another topic, such as `orders=parcels`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct ExpectedPairs {
-    pub(super) from: String,
-    pub(super) to: String,
+#[non_exhaustive]
+pub struct ExpectedPairs {
+    pub from: String,
+    pub to: String,
 }
 
 /// A topic and a file that lists the expected last value of each key, such as `stock=stock.txt`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct LastValues {
-    pub(super) topic: String,
-    pub(super) file: PathBuf,
+#[non_exhaustive]
+pub struct LastValues {
+    pub topic: String,
+    pub file: PathBuf,
 }
 
 /// The expected last values of a topic's keys, loaded from the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct ExpectedValues {
-    pub(super) topic: String,
-    pub(super) values: Contents,
+#[non_exhaustive]
+pub struct ExpectedValues {
+    pub topic: String,
+    pub values: Contents,
 }
 
 impl ExpectedCount {
-    pub(super) fn read(text: &str) -> Result<Self, String> {
+    pub fn read(text: &str) -> Result<Self, String> {
         let parts = text.split_once('=').and_then(|(topic, count)| Some((topic, count.parse().ok()?)));
         let (topic, records) = parts.filter(|(topic, _)| !topic.is_empty()).ok_or("expected TOPIC=RECORDS, such as orders=400")?;
         Ok(Self { topic: topic.to_owned(), records })
@@ -46,15 +51,19 @@ impl ExpectedCount {
 }
 
 impl ExpectedPairs {
-    pub(super) fn read(text: &str) -> Result<Self, String> {
+    pub fn new(from: &str, to: &str) -> Self {
+        Self { from: from.to_owned(), to: to.to_owned() }
+    }
+
+    pub fn read(text: &str) -> Result<Self, String> {
         let parts = text.split_once('=').filter(|(from, to)| !from.is_empty() && !to.is_empty() && from != to);
         let (from, to) = parts.ok_or("expected TOPIC=TOPIC with two different topics, such as orders=parcels")?;
-        Ok(Self { from: from.to_owned(), to: to.to_owned() })
+        Ok(Self::new(from, to))
     }
 }
 
 impl LastValues {
-    pub(super) fn read(text: &str) -> Result<Self, String> {
+    pub fn read(text: &str) -> Result<Self, String> {
         let parts = text.split_once('=').filter(|(topic, file)| !topic.is_empty() && !file.is_empty());
         let (topic, file) = parts.ok_or("expected TOPIC=FILE, such as stock=stock.txt, or TOPIC=- for standard input")?;
         Ok(Self { topic: topic.to_owned(), file: PathBuf::from(file) })
@@ -62,19 +71,19 @@ impl LastValues {
 
     /// Returns whether the expected values are read from standard input. If they come from a file, the application inherits
     /// standard input.
-    pub(super) fn is_standard_input(&self) -> bool {
+    pub fn is_standard_input(&self) -> bool {
         self.file == Path::new("-")
     }
 
     /// Reads the expected values. Returns an error if the file cannot be read or a line has no value.
-    pub(super) fn open(&self) -> Result<ExpectedValues, Problem> {
+    pub fn open(&self) -> Result<ExpectedValues, SetupError> {
         let name = self.file.display();
         let text = if self.is_standard_input() {
             read_text(std::io::stdin(), FILE_MAX)
         } else {
             std::fs::File::open(&self.file).and_then(|file| read_text(file, FILE_MAX))
         };
-        let text = text.map_err(|error| Problem::new(format!("{name}: {error}")))?;
+        let text = text.map_err(|error| SetupError::new(format!("{name}: {error}")))?;
         let mut values = Contents::new();
         for (number, line) in
             (1..).zip(text.lines().map(|line| line.trim_end_matches('\r'))).filter(|(_, line)| !line.trim().is_empty())
@@ -86,10 +95,10 @@ impl LastValues {
             let (key, value) = pair.ok_or_else(|| {
                 let help = "each line must be KEY=VALUE, or a key and a value separated by a tab, as printed by \
                  kafka-console-consumer.sh";
-                Problem::with_help(format!("{name}:{number}: missing value for `{line}`"), help)
+                SetupError::with_help(format!("{name}:{number}: missing value for `{line}`"), help)
             })?;
             if values.insert(key.into(), value.into()).is_some() {
-                return Err(Problem::new(format!("{name}:{number}: duplicate key `{key}`")));
+                return Err(SetupError::new(format!("{name}:{number}: duplicate key `{key}`")));
             }
         }
         Ok(ExpectedValues { topic: self.topic.clone(), values })

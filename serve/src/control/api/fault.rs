@@ -2,7 +2,8 @@
 
 use serde_json::{Map, Value};
 use tribunal::scenario::{Document, Literal};
-use tribunal_serve::control::{ControlError, ControlErrorKind};
+
+use crate::control::{ControlError, ControlErrorKind};
 
 /// The maximum number of keys in an object and of elements in a list. No valid fault comes close to this limit.
 const ENTRIES_MAX: usize = 200;

@@ -7,13 +7,13 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tribunal::check::Account;
 use tribunal::event::counted;
+use tribunal::event::keys::one_line;
 use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason, Requirement, Verdict};
-use tribunal_console::output::in_line;
-use tribunal_console::{json, verdict};
-use tribunal_serve::application::Findings;
 
 use super::answers::HarmedAnswers;
 use super::process::ApplicationExit;
+use crate::application::Findings;
+use crate::json;
 
 /// The maximum number of partitions or groups listed for each kind of finding.
 const NAMED: usize = 8;
@@ -43,7 +43,7 @@ impl TestReport<'_> {
         let mut text: String =
             self.verdict.warnings.iter().map(|note| format!("note: {note}\n")).chain(["\n".to_owned()]).collect();
         let mut row = |name: &str, what: &str| {
-            let _ = writeln!(text, "  {name:<10} {}", in_line(what));
+            let _ = writeln!(text, "  {name:<10} {}", one_line(what));
         };
         let end = match &self.end {
             ApplicationExit::Exited(Some(status)) => format!("exited with status {status}"),
@@ -124,7 +124,7 @@ impl TestReport<'_> {
         });
         json!({
             "met": self.verdict.failures.is_empty(),
-            "verdict": verdict::json(self.verdict),
+            "verdict": json::of_verdict(self.verdict),
             "summary": json::of_account(&self.account),
             "seed": seed,
             "reasons": reasons.map(|failure| &failure.summary).collect::<Vec<_>>(),

@@ -3,31 +3,23 @@
 
 use std::ffi::OsString;
 
-use clap::Args;
 use tempfile::TempDir;
 use tribunal::live::ClusterText;
 use tribunal::scenario::Scenario;
 use tribunal::sim::world::World;
-use tribunal_console::problem::Problem;
-use tribunal_serve::security::{OAUTHBEARER, Protected, Protection, Protocol, UserFiles};
 
-use crate::served::security::{check_name, user_name, users_of};
+use crate::SetupError;
+use crate::security::{OAUTHBEARER, Protected, Protection, Protocol, UserFiles};
 
-#[derive(Args, Clone, Debug)]
-pub(super) struct UserOptions {
-    /// Authenticate the application as one of the scenario's [[users]], or as a super user if the scenario has no users. The
-    /// application receives KAFKA_SECURITY_PROTOCOL, KAFKA_SASL_MECHANISM, KAFKA_USER and KAFKA_PASSWORD_FILE, or KAFKA_TOKEN_FILE
-    /// if the user has a `token-lifetime`. KAFKA_CLIENT_PROPERTIES (Java) and KAFKA_CLIENT_CONF (librdkafka) point to complete client
-    /// configuration files.
-    #[arg(long, value_name = "NAME", value_parser = user_name)]
-    user: Option<String>,
-    /// Enable TLS, which is the default if the scenario has [[certificates]]. The application receives KAFKA_CA_FILE.
-    #[arg(long)]
-    tls: bool,
-    /// Enable TLS, and authenticate the user with a client certificate instead of a password. The application receives
-    /// KAFKA_CERTIFICATE_FILE and KAFKA_KEY_FILE.
-    #[arg(long, requires = "user")]
-    mtls: bool,
+/// The way in which the application authenticates.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Authentication {
+    /// One of the scenario's users, or the name of a new super user if the scenario has no users.
+    pub user: Option<String>,
+    pub tls: bool,
+    /// Whether the user authenticates with a client certificate instead of a password. This option implies `tls`.
+    pub mtls: bool,
 }
 
 /// The temporary directory for the credentials of one run. The directory is removed when the run ends.
@@ -36,24 +28,29 @@ pub(super) struct UserFolder {
     pub(super) protection: Protection,
 }
 
-impl UserOptions {
+/// Returns the names of the scenario's users that can authenticate.
+pub fn users_of(scenario: Option<&Scenario>) -> Vec<&str> {
+    let users = scenario.into_iter().flat_map(|scenario| &scenario.security.users);
+    users.filter(|user| user.can_log_in()).map(|user| user.name.as_str()).collect()
+}
+
+impl Authentication {
     /// Adds the user to the cluster, and creates a directory for the credentials if security is enabled. Returns an error if the
     /// scenario defines users and `--user` does not name one of them.
     pub(super) fn apply(
         &self,
         mut cluster: ClusterText,
         scenario: Option<&Scenario>,
-    ) -> Result<(ClusterText, Option<UserFolder>), Problem> {
+    ) -> Result<(ClusterText, Option<UserFolder>), SetupError> {
         let users = users_of(scenario);
-        self.user.as_deref().map_or(Ok(()), check_name)?;
         let help = format!("pass --user {}", users.join(" or --user "));
         match self.user.as_deref() {
             Some(name) if users.is_empty() => cluster = cluster.with_super_user(name),
             Some(name) if !users.contains(&name) => {
-                return Err(Problem::with_help(format!("the scenario has no user `{name}`"), help));
+                return Err(SetupError::with_help(format!("the scenario has no user `{name}`"), help));
             }
             None if !users.is_empty() => {
-                return Err(Problem::with_help(
+                return Err(SetupError::with_help(
                     "the scenario defines users, so the application must authenticate as one of them",
                     help,
                 ));

@@ -6,16 +6,15 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use serde_json::json;
 use tribunal::Trace;
+use tribunal::escape::{quoted, shown};
 use tribunal::event::{ClientFact, Fact};
 use tribunal::ids::Step;
 use tribunal::live::Live;
 use tribunal::time::Duration;
 use tribunal::trial::verdict::{Allowance, Requirements, Verdict, VerdictStatus};
-use tribunal_console::files::quoted;
-use tribunal_console::{output, verdict};
-use tribunal_serve::control::{ClusterControl, ControlError, ControlErrorKind};
 
 use super::ApiResult;
+use crate::control::{ClusterControl, ControlError, ControlErrorKind};
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -55,8 +54,10 @@ impl VerdictRequest {
             Some(command) => format!("{verdict}\nTo step through the run:\n  {command}"),
             None => verdict.to_string(),
         };
-        let report = output::shown(&report);
-        Ok(json!({ "passed": is_passed, "report": report, "verdict": verdict::json(&verdict), "trace": trace, "watch": watch }))
+        let report = shown(&report);
+        Ok(
+            json!({ "passed": is_passed, "report": report, "verdict": crate::json::of_verdict(&verdict), "trace": trace, "watch": watch }),
+        )
     }
 
     fn requirements(&self) -> Result<Requirements, ControlError> {

@@ -1,0 +1,256 @@
+//! The runner of `tribunal test`, which starts a cluster, runs an application against it, and reports what happened to the
+//! application's records.
+//!
+//! A run calls [`TestPlan::begin`] for each cluster and then [`TestPlan::start_command`]. The caller serves the clusters and the
+//! control port until the application exits, and finishes with [`settle`] and [`TestPlan::judge`]. The caller owns each cluster's
+//! session, because the program's shell also operates on it.
+
+mod answers;
+mod expected;
+mod pair;
+mod process;
+mod report;
+mod user;
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::time::Duration as Wait;
+
+use tribunal::event::keys::one_line;
+use tribunal::live::outside::Gate;
+use tribunal::live::{ClusterText, Live};
+use tribunal::scenario::Scenario;
+use tribunal::time::{Duration, Instant, Timestamp};
+use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason, Requirements, Verdict};
+
+use crate::application::{TopicRecords, Watched};
+use crate::control::ClusterControl;
+use crate::control::port::Control;
+use crate::limits::HOST_KEYS;
+use crate::security::{ControlToken, MECHANISMS_KEY};
+use crate::{Caller, Host, Listen, Opened, SetupError};
+use answers::HarmedAnswers;
+
+pub use expected::{ExpectedCount, ExpectedPairs, ExpectedValues, LastValues};
+pub use pair::{combine_verdicts, topic_of};
+pub use process::{ApplicationExit, ApplicationProcess, Interrupt};
+pub use user::{Authentication, users_of};
+
+/// The time for which the cluster keeps running after the application exits, so that in-flight responses and replication can
+/// complete.
+const SETTLING: Duration = Duration::from_millis(100);
+/// The maximum delay between a trigger event and the fault that it triggers, when the test is repeated with `--repeat`. The delay
+/// is long enough to span several client calls, but short enough for the fault to fire before the application exits.
+const LATER_MAX: Duration = Duration::from_millis(200);
+/// The polling interval and the number of attempts when waiting for the remaining clients to disconnect.
+const FAREWELL: (Duration, u32) = (Duration::from_millis(50), 20);
+
+/// The application, faults and requirements of a test. The fields correspond to the options of `tribunal test`.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct TestPlan {
+    /// The application's program and arguments.
+    pub command: Vec<String>,
+    /// The time after which the application is killed.
+    pub timeout: Wait,
+    /// Whether the application's output is redirected to standard error.
+    pub is_quiet: bool,
+    pub user: Authentication,
+    /// The response faults, in the syntax of the scenario key `response`.
+    pub response_faults: Vec<String>,
+    pub allow: Vec<Allowance>,
+    pub count: Vec<ExpectedCount>,
+    pub each: Vec<ExpectedPairs>,
+    pub within: Option<Wait>,
+    /// The file in which the session is recorded.
+    pub session: Option<PathBuf>,
+}
+
+/// The runner's state for one cluster while the application runs.
+pub struct TestCluster {
+    caller: Caller,
+    answers: Vec<HarmedAnswers>,
+    /// The environment variables that tell the application how to connect. Each name starts with `KAFKA_`.
+    variables: Vec<(&'static str, OsString)>,
+    /// The credentials, if the cluster is secured.
+    folder: Option<user::UserFolder>,
+}
+
+/// The verdict for one cluster, or the combined verdict for two clusters.
+#[non_exhaustive]
+pub struct ClusterVerdict {
+    pub verdict: Verdict,
+    /// The text of the report that precedes the result line.
+    pub rows: String,
+    pub json: serde_json::Value,
+}
+
+/// The input records of an `--each` whose input topic is in the other cluster.
+pub type InputElsewhere = (TopicRecords, ExpectedPairs);
+
+/// Returns a variable's name for a specific cluster. For example, `KAFKA_BOOTSTRAP_SERVERS` becomes `WEST_BOOTSTRAP_SERVERS` for
+/// the cluster `west`.
+fn variable_of(cluster: &str, variable: &str) -> String {
+    variable.replacen("KAFKA", &cluster.to_ascii_uppercase().replace('-', "_"), 1)
+}
+
+impl TestCluster {
+    /// Returns the environment variables, with the name of `cluster` in place of the prefix `KAFKA`.
+    pub fn variables_as(&self, cluster: &str) -> Vec<(String, OsString)> {
+        self.variables.iter().map(|(name, value)| (variable_of(cluster, name), value.clone())).collect()
+    }
+
+    pub fn is_secured(&self) -> bool {
+        self.folder.is_some()
+    }
+}
+
+impl TestPlan {
+    /// Starts a cluster and opens its brokers' ports. If there are two clusters, `connect` links this cluster to the other one.
+    pub fn begin(
+        &self,
+        scenario: Option<&Scenario>,
+        listen: Listen<'_>,
+        (seed, now, head_start): (u64, Timestamp, Duration),
+        connect: Option<impl FnOnce(&mut Host, Instant)>,
+    ) -> Result<(TestCluster, Live, ClusterControl, Opened), SetupError> {
+        let is_paired = connect.is_some();
+        let (cluster, _) = ClusterText::served(scenario, now)?;
+        let cluster = cluster.with_later_faults(part_of(LATER_MAX, seed));
+        let (cluster, folder) = self.user.apply(cluster, scenario)?;
+        let mut live = Live::start_cluster(seed, cluster)?;
+        // Faults are scheduled on the cluster's clock, so delaying the application's start makes them fire earlier in its run.
+        live.wait(head_start);
+        if let Some(file) = &self.session {
+            live.record_session(file).map_err(SetupError::new)?;
+        }
+        let (mut watched_by, started) = (None, live.now());
+        let gate = |mut host: Host| -> Box<dyn Gate> {
+            if let Some(connect) = connect {
+                connect(&mut host, started);
+            }
+            let (watched, _) = Watched::new(host);
+            watched_by = Some(watched.monitor());
+            Box::new(watched)
+        };
+        let protection = folder.as_ref().map(|folder| &folder.protection);
+        let (opened, protected) =
+            crate::open_protected(&mut live, listen, protection, gate).map_err(|error| SetupError::new(error.to_string()))?;
+        let monitor = watched_by.ok_or_else(|| SetupError::new("internal error: the cluster started without an observer"))?;
+        let cluster = scenario.filter(|_| is_paired).map_or("kafka", |scenario| &scenario.name);
+        let mut control = ClusterControl::new(monitor, scenario.cloned(), &variable_of(cluster, "KAFKA_BOOTSTRAP_SERVERS"));
+        let injected = answers::strike(&mut live, &self.response_faults)?;
+        injected.iter().for_each(|answer| control.name_fault(usize::from(answer.fault.0), &answer.text));
+        let answers = answers::of_scenario(scenario).into_iter().chain(injected).collect();
+        let mut variables = vec![("KAFKA_BOOTSTRAP_SERVERS", opened.bootstrap.clone().into())];
+        variables.extend(folder.iter().flat_map(|folder| self.user.variables(folder, &protected, live.world())));
+        Ok((TestCluster { caller: opened.caller.clone(), answers, variables, folder }, live, control, opened))
+    }
+
+    /// Opens the control port, and starts the application with `variables`, `BOOTSTRAP_SERVERS` and `TRIBUNAL_CONTROL` in its
+    /// environment. `caller` is woken when the application sends a control request or exits.
+    pub fn start_command(
+        &self,
+        (bootstrap, is_secured): (&str, bool),
+        mut variables: Vec<(String, OsString)>,
+        caller: &Caller,
+        interrupt: &Interrupt,
+    ) -> Result<(ApplicationProcess, Control), SetupError> {
+        let token = is_secured.then(ControlToken::generate);
+        variables.extend(token.as_ref().map(|token| ("TRIBUNAL_CONTROL_TOKEN".to_owned(), token.secret().into())));
+        let control = Control::open("0", token, caller)?;
+        variables.push(("TRIBUNAL_CONTROL".to_owned(), control.address.clone().into()));
+        variables.push(("BOOTSTRAP_SERVERS".to_owned(), bootstrap.into()));
+        Ok((
+            ApplicationProcess::start(&self.command, variables, self.timeout, self.is_quiet, (caller.clone(), interrupt))?,
+            control,
+        ))
+    }
+
+    /// Returns the requirements that the options specify for one cluster.
+    fn requirements(&self, wanted: &[ExpectedValues], across: Vec<InputElsewhere>) -> Requirements {
+        let all = self.allow.iter().copied().fold(Requirements::default(), Requirements::allow);
+        let all = self.count.iter().fold(all, |all, count| all.count(&count.topic, count.records));
+        let all = self.each.iter().fold(all, |all, each| all.each(&each.from, &each.to));
+        let all = across
+            .into_iter()
+            .fold(all, |all, (input, ExpectedPairs { from, to })| all.each_of(input, topic_of(&to), [&from, &to]));
+        let all = wanted.iter().fold(all, |all, wanted| all.last_values(&wanted.topic, wanted.values.clone()));
+        self.within.into_iter().fold(all, |all, limit| all.within(Duration(u64::try_from(limit.as_micros()).unwrap_or(u64::MAX))))
+    }
+
+    /// Computes the verdict for one cluster. `across` contains the input records of each `--each` whose input topic is in the other
+    /// cluster.
+    pub fn judge(
+        &self,
+        under: &mut TestCluster,
+        (live, control): (&mut Live, &ClusterControl),
+        (scenario, wanted): (Option<&Scenario>, &[ExpectedValues]),
+        across: Vec<InputElsewhere>,
+        (seed, end, took): (u64, ApplicationExit, Wait),
+    ) -> ClusterVerdict {
+        let (mut answers, notes) = (std::mem::take(&mut under.answers), under.caller.take_notes());
+        let effects = live.fault_effects();
+        for answer in &mut answers {
+            answer.count = effects.get(usize::from(answer.fault.0)).map_or(0, |fault| fault.effect.answers());
+        }
+        let mut verdict = control.verdict(live, &self.requirements(wanted, across));
+        let seen = control.seen().borrow();
+        if !end.is_success() {
+            let summary = if end == ApplicationExit::Interrupted { "the test was interrupted" } else { "the application failed" };
+            verdict.fail_first(FailureReason::new("command", FailureKind::ApplicationFailed, summary));
+        }
+        verdict.warnings.extend(notes);
+        let connected = seen.connected.iter().flatten().cloned().collect::<Vec<_>>().join(", ");
+        if !connected.is_empty() {
+            verdict.warnings.push(format!(
+                "these clients were terminated because they were still connected after the application exited: {}",
+                one_line(&connected)
+            ));
+        }
+        let keys = scenario.into_iter().flat_map(without_effect);
+        verdict.warnings.extend(keys.map(|key| format!("this Kafka setting has no effect in the simulator: {key}")));
+        let (findings, account) = (seen.applications.findings(live.names()), seen.applications.summary());
+        let report =
+            report::TestReport { verdict: &verdict, findings, account, answers, refusals: seen.refusals.counted(), end, took };
+        ClusterVerdict { rows: report.rows(), json: report.json(seed), verdict }
+    }
+}
+
+/// Keeps the cluster running briefly after the application has exited.
+pub fn settle(live: &mut Live, control: &ClusterControl, end: &ApplicationExit) {
+    live.wait(SETTLING);
+    if *end == ApplicationExit::Interrupted {
+        return;
+    }
+    // Child processes that the application left running may still have work to finish.
+    for _ in 0..FAREWELL.1 {
+        if control.seen().borrow().connected.iter().all(BTreeSet::is_empty) {
+            break;
+        }
+        live.wait(FAREWELL.0);
+    }
+    control.settle(live);
+}
+
+/// Returns the scenario's configuration keys that have no effect on external clients.
+pub fn without_effect(scenario: &Scenario) -> impl Iterator<Item = &String> {
+    // The scenario's clients are not started, so their configuration keys are irrelevant.
+    let is_of_client = |key: &str| key.starts_with("producer.") || key.starts_with("consumer.");
+    scenario.no_effect.iter().filter(move |key| !HOST_KEYS.contains(&key.as_str()) && *key != MECHANISMS_KEY && !is_of_client(key))
+}
+
+/// Returns how long the cluster runs before the application starts. The delay is zero for the first seed. The delay is always less
+/// than half the time until the first fault, so that the application still encounters that fault.
+pub fn head_start<'s>(scenarios: impl Iterator<Item = &'s Scenario>, seed: u64) -> Duration {
+    let faults = scenarios.flat_map(|scenario| &scenario.faults);
+    let times = faults.filter_map(|fault| fault.when.time());
+    part_of(Duration(times.min().unwrap_or_default().0 / 2), seed)
+}
+
+/// Returns a duration between zero and `longest`, derived from the seed. The duration is zero for the first seed.
+fn part_of(longest: Duration, seed: u64) -> Duration {
+    // Multiplying by the golden ratio spreads even a few consecutive seeds evenly over the range.
+    Duration(longest.0 * (seed.wrapping_sub(1).wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 54) / 1_024)
+}
