@@ -5,6 +5,6 @@ import globals from "globals";
 
 export default [
   js.configs.recommended,
-  { files: ["tui/web/page/*.js"], languageOptions: { sourceType: "script", globals: globals.browser } },
+  { files: ["tui/site/page/*.js"], languageOptions: { sourceType: "script", globals: globals.browser } },
   { files: ["web/**/*.mjs"], languageOptions: { globals: globals.node } },
 ];

@@ -104,7 +104,7 @@ fn files_have_at_most_600_lines() {
     let large: Vec<_> = rust_files(SOURCE)
         .into_iter()
         .chain(
-            ["", "console/", "course/", "play/", "screen/", "shell/", "web/"]
+            ["", "console/", "course/", "play/", "screen/", "shell/", "site/"]
                 .iter()
                 .flat_map(|part| rust_files(&format!("../tui/{part}src"))),
         )

@@ -1,6 +1,6 @@
 // The exercises of the page: their list, a task with an editor, the grade, hints, and the receipt for a teacher.
 //
-// `tui/web/src/page/course.rs` has the tasks and grades the answers. What a student has written stays in this browser.
+// `tui/site/src/page/course.rs` has the tasks and grades the answers. What a student has written stays in this browser.
 "use strict";
 
 const COURSE = "learn";

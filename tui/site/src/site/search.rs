@@ -1,4 +1,4 @@
-//! Builds the book's search index, which contains the text of every section. `tui/web/page/book.js` ranks the results.
+//! Builds the book's search index, which contains the text of every section. `tui/site/page/book.js` ranks the results.
 //!
 //! The index is a script, because a page opened from the local file system can load scripts but no other data.
 

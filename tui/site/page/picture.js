@@ -1,6 +1,6 @@
 // The moving picture: one clock for all animations of the SVGs that the engine has made, and buttons that run it again.
 //
-// The address has every choice (`tui/web/src/page/picture/address.rs`). The first picture stands in the page, and moves without the engine.
+// The address has every choice (`tui/site/src/page/picture/address.rs`). The first picture stands in the page, and moves without the engine.
 "use strict";
 
 const PICTURE = "picture";

@@ -1,4 +1,4 @@
-// The script of the book's pages: the search box, the sidebar, and redirects from moved pages. `tui/web/src/site/search.rs` makes the index.
+// The script of the book's pages: the search box, the sidebar, and redirects from moved pages. `tui/site/src/site/search.rs` makes the index.
 "use strict";
 
 const RESULTS_MAX = 8;

@@ -1,4 +1,4 @@
-// The page of Tribunal. Everything that is shown comes from `tui/web/src/page` as rows of text; this script draws them and sends keys.
+// The page of Tribunal. Everything that is shown comes from `tui/site/src/page` as rows of text; this script draws them and sends keys.
 //
 // It finds its engine by itself: a WebAssembly module that `web/build` has put into the page, else the program that serves the page.
 "use strict";
