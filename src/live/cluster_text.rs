@@ -22,7 +22,7 @@ pub struct ClusterText {
     /// remote end of the inter-cluster link (`[line]`).
     pub(super) expected: Vec<String>,
     /// The scenario's `[[faults]]` tables.
-    pub(super) faults: Vec<Value>,
+    pub(super) faults: Vec<Document>,
     /// The difference between the session's wall-clock time and the wall-clock time of an ordinary simulated run, in microseconds.
     pub(super) ahead_us: i64,
     /// The name, clock offset and clock drift of each server.
@@ -40,7 +40,9 @@ impl ClusterText {
     pub(super) fn documents(&self) -> Result<(Document, Document), ScenarioError> {
         let is_shell = self.tables == Self::default().tables;
         let keys = if is_shell { Document::parse(SHELL, "shell")? } else { Document::from_table(&self.tables)? };
-        let faults = (!self.faults.is_empty()).then(|| ("faults".to_owned(), self.faults.clone().into()));
+        // The layout of the faults is part of the trace hash, so they are printed like the other tables.
+        let tables: Vec<Table> = self.faults.iter().filter_map(Document::to_table).collect();
+        let faults = (!tables.is_empty()).then(|| ("faults".to_owned(), tables.into()));
         Ok((keys, Document::from_table(&faults.into_iter().collect())?))
     }
 
@@ -132,7 +134,8 @@ impl ClusterText {
                 add_missing(config, toml! { "share.coordinator.state.topic.min.isr" = 1 });
             }
         }
-        let mut faults = root.remove("faults").and_then(|faults| faults.as_array().cloned()).unwrap_or_default();
+        root.remove("faults");
+        let mut faults = scenario.map(Scenario::fault_documents).unwrap_or_default();
         let named = scenario.map(|scenario| named_clients::resolve(&mut faults, scenario));
         // The expected guarantees are normally derived from the producers' settings, but the settings of external clients are
         // unknown. Assume only the guarantee that every application relies on: records acknowledged with acks=all are durable.
@@ -166,10 +169,9 @@ impl ClusterText {
     /// Adds an extra delay to every fault that is triggered by an event.
     #[must_use]
     pub fn with_later_faults(mut self, by: Duration) -> Self {
-        for fault in self.faults.iter_mut().filter(|_| by != Duration::ZERO) {
-            let Some(fault) = fault.as_table_mut().filter(|fault| fault.contains_key("after")) else { continue };
-            let wait = fault.get("delay-after").and_then(Value::as_str).and_then(|wait| read_time(wait).ok());
-            fault.insert("delay-after".to_owned(), time_text(wait.unwrap_or_default().plus(by)).into());
+        for fault in self.faults.iter_mut().filter(|fault| by != Duration::ZERO && fault.has("after")) {
+            let wait = fault.string("delay-after").and_then(|wait| read_time(wait).ok());
+            *fault = std::mem::take(fault).with("delay-after", wait.unwrap_or_default().plus(by));
         }
         self
     }
@@ -227,7 +229,7 @@ mod tests {
         let scenario = Scenario::read(text, "outage").expect("it has no mistake");
         let (cluster, _) = ClusterText::served(Some(&scenario), Timestamp::RUN_START).expect("it can be served");
         let waits = |cluster: ClusterText| -> Vec<Option<String>> {
-            cluster.faults.iter().map(|fault| Some(fault.get("delay-after")?.as_str()?.to_owned())).collect()
+            cluster.faults.iter().map(|fault| fault.string("delay-after").map(str::to_owned)).collect()
         };
         assert_eq!(waits(cluster.clone()), [None, None, Some("1s".to_owned())]);
         assert_eq!(

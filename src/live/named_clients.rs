@@ -4,20 +4,16 @@
 
 use std::collections::BTreeSet;
 
-use toml::{Table, Value};
-
 use crate::ids::ProcessId;
-use crate::scenario::{FaultAction, FaultSpec, Role, Scenario, ScenarioError, Target, Trigger, When};
+use crate::scenario::fault_kinds::{ClientIds, FaultKind, change_sides};
+use crate::scenario::{Document, FaultAction, FaultSpec, Role, Scenario, ScenarioError, Target, Trigger, When};
 
 /// Returns the client names that the faults target. A target that selects several consumers is replaced with their names, because
 /// the session does not contain the scenario's `[[consumers]]` tables.
-pub(super) fn resolve(faults: &mut [Value], scenario: &Scenario) -> BTreeSet<String> {
+pub(super) fn resolve(faults: &mut [Document], scenario: &Scenario) -> BTreeSet<String> {
     let declared: BTreeSet<String> = names(scenario).collect();
     let mut named = BTreeSet::new();
-    let tables = faults.iter_mut().filter_map(Value::as_table_mut);
-    for side in tables.flat_map(sides) {
-        let written = side.as_array().map_or(std::slice::from_ref(&*side), Vec::as_slice);
-        let written: Vec<&str> = written.iter().filter_map(Value::as_str).collect();
+    let mut expand = |written: &[&str]| {
         let mut targets: Vec<String> = Vec::new();
         for target in written.iter().flat_map(|target| expanded(target, scenario)) {
             if !targets.contains(&target) {
@@ -25,8 +21,11 @@ pub(super) fn resolve(faults: &mut [Value], scenario: &Scenario) -> BTreeSet<Str
             }
         }
         named.extend(targets.iter().filter(|target| declared.contains(*target)).cloned());
-        if targets != written {
-            *side = targets.into();
+        targets
+    };
+    for fault in faults {
+        if FaultKind::from_document(fault).is_some_and(|kind| kind.client_ids != ClientIds::Never) {
+            change_sides(fault, &mut expand);
         }
     }
     named
@@ -40,22 +39,6 @@ fn names(scenario: &Scenario) -> impl Iterator<Item = String> {
 
 fn is_application(process: ProcessId, scenario: &Scenario) -> bool {
     matches!(process, ProcessId::Client(_)) && process != scenario.admin.process
-}
-
-/// Returns the values in a `[[faults]]` table that can name applications. Each value is one target or a list of targets.
-fn sides(fault: &mut Table) -> Vec<&mut Value> {
-    let mut sides = Vec::new();
-    for (key, value) in fault {
-        match (key.as_str(), value) {
-            ("crash" | "restart", side) => sides.push(side),
-            ("cut", Value::Array(both)) => sides.extend(both),
-            ("loss" | "delay" | "duplicate", Value::Table(link)) => {
-                sides.extend(link.iter_mut().filter(|(key, _)| matches!(key.as_str(), "from" | "to")).map(|(_, side)| side));
-            }
-            _ => {}
-        }
-    }
-    sides
 }
 
 /// Expands `members(GROUP)`, or the ID of a table with `count`, into consumer names. Any other target is returned unchanged.
@@ -97,6 +80,9 @@ fn obstacle(fault: &FaultSpec, scenario: &Scenario) -> Option<(&'static str, &'s
         }
         (_, FaultAction::Pause { targets }) if targets.iter().any(is_client) => {
             Some(("cannot pause an external application", "use `cut` to block the application's traffic"))
+        }
+        (_, FaultAction::SwitchProtocol { targets }) if targets.iter().any(is_client) => {
+            Some(("cannot switch the group protocol of an external application", "set `group.protocol` in the application"))
         }
         _ => None,
     }

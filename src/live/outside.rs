@@ -14,6 +14,7 @@ use super::script::ScriptEntry;
 use crate::broker::Broker;
 use crate::event::{Event, RunFacts};
 use crate::ids::{ProcessId, Step};
+use crate::scenario::fault_kinds::{ClientIds, FaultKind, rename_targets};
 use crate::scenario::{AnswerSpec, DURATION_MAX, Document, FaultSpec, Scenario};
 use crate::sim::world::World;
 use crate::time::{Duration, Instant};
@@ -195,18 +196,22 @@ impl Live {
     /// its simulated process early, so that the fault can affect its first request.
     pub(super) fn use_application_names(&mut self, action: &mut Document) {
         let Some(mut gate) = self.gate.take() else { return };
-        action.change_strings(|key, text| {
-            let is_target = ["crash", "pause", "cut", "from", "to"].contains(&key);
-            let wanted = if is_target { text } else { client_of_response(key, text)? };
+        let mut scenario_name = |wanted: &str, may_be_new: bool| {
             let is_place = self.script.cluster().places.iter().any(|place| wanted.split('/').next() == Some(place));
             if is_place || self.is_named_up(wanted).is_some() {
                 return None;
             }
-            if !self.applications.contains_key(wanted) && is_application(wanted) {
+            if may_be_new && !self.applications.contains_key(wanted) && is_application(wanted) {
                 gate.admit(wanted, self.admit(wanted));
             }
-            let (name, _) = self.applications.get(wanted)?;
-            Some(if is_target { name.clone() } else { with_client(text, wanted, name) })
+            self.applications.get(wanted).map(|(name, _)| name.clone())
+        };
+        if let Some(kind) = FaultKind::from_document(action).filter(|kind| kind.client_ids != ClientIds::Never) {
+            rename_targets(action, |target| scenario_name(target, kind.client_ids == ClientIds::Any));
+        }
+        action.change_strings(|key, text| {
+            let client = client_of_response(key, text)?;
+            Some(with_client(text, client, &scenario_name(client, true)?))
         });
         self.gate = Some(gate);
     }
@@ -242,7 +247,7 @@ impl Live {
 
 /// Returns the client that a response fault selects, if `key` is `response` or its former name `answer`.
 pub(super) fn client_of_response<'t>(key: &str, text: &'t str) -> Option<&'t str> {
-    AnswerSpec::client_in(text).filter(|_| matches!(key, "response" | "answer"))
+    AnswerSpec::client_in(text).filter(|_| FaultKind::from_key(key).is_some_and(|kind| kind.key == "response"))
 }
 
 /// Renames the client in a response fault's `client=` filter.

@@ -6,6 +6,7 @@ use super::cluster_text::ClusterText;
 use super::outside::{client_of_response, with_client};
 use crate::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::ids::ProcessId;
+use crate::scenario::fault_kinds::response_client;
 use crate::scenario::{Document, Literal, ScenarioError, is_reserved};
 use crate::time::{Duration, Instant};
 
@@ -169,9 +170,9 @@ impl SessionScript {
     /// allows a fault to affect the client's first request.
     pub(super) fn add_applications_of_faults(&mut self) -> BTreeMap<String, (String, ProcessId)> {
         let mut applications = BTreeMap::new();
-        let keys = self.cluster.faults.iter().filter_map(toml::Value::as_table).flatten();
-        let selected = keys.filter_map(|(key, value)| client_of_response(key, value.as_str()?).map(str::to_owned));
-        for client in selected.chain(self.cluster.expected.iter().cloned()).collect::<BTreeSet<_>>() {
+        let mut clients: BTreeSet<String> = self.cluster.expected.iter().cloned().collect();
+        clients.extend(self.cluster.faults.iter().filter_map(response_client).map(str::to_owned));
+        for client in clients {
             let (id, number) = self.next_named(&client);
             applications.insert(client, (id.clone(), super::client(number)));
             self.add(Instant::ZERO, ScriptEntry::application(id, number));
@@ -361,9 +362,9 @@ mod tests {
 
     #[test]
     fn an_application_that_a_fault_names_is_there_from_the_beginning() {
-        let fault = |response: &str| toml::toml! { at = "1s" answer = (response) };
+        let fault = |response: &str| Document::of("at", "1s").with("answer", response);
         let mut cluster = ClusterText::default();
-        cluster.faults = ["Produce=drop,client=my.shop", "Fetch=1s,client=my.shop.2,times=2"].map(|text| fault(text).into()).into();
+        cluster.faults = ["Produce=drop,client=my.shop", "Fetch=1s,client=my.shop.2,times=2"].map(fault).into();
         let mut script = SessionScript::of_cluster(1, cluster).expect("the cluster is valid");
         let applications = script.add_applications_of_faults();
         let names: Vec<(&str, &str)> = applications.iter().map(|(client, (name, _))| (client.as_str(), name.as_str())).collect();

@@ -8,6 +8,7 @@
 //! | module | content |
 //! |---|---|
 //! | `format` | Defines every key and the type of its value. The parser rejects other keys, and [`schema`] generates the JSON Schema. |
+//! | `fault_kinds` | Lists every kind of fault with its key, its targets and its ending. |
 //! | `reader` | Parses the tables in order, with one file per table. `scope` holds the names that the tables can refer to. |
 //! | `parts` | Contains the parsed data types, and derives the guarantees that the checks enforce. |
 //! | `changes` | Applies `--set`, `--fault`, `--choose` and the settings in `[[rules]]`. |
@@ -20,6 +21,8 @@ mod changes;
 mod code;
 mod embedded;
 mod error;
+#[doc(hidden)]
+pub mod fault_kinds;
 mod format;
 mod parts;
 mod reader;

@@ -44,6 +44,15 @@ pub struct Literal {
     pub(super) value: DeValue<'static>,
 }
 
+/// Two documents are equal if they have the same text.
+impl PartialEq for Document {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
+}
+
+impl Eq for Document {}
+
 impl Document {
     /// Returns a document with one key.
     pub fn of(key: &str, value: impl Into<Literal>) -> Self {
@@ -60,6 +69,11 @@ impl Document {
     /// Prints a table in the layout of the `toml` crate, and locates its values in the result.
     pub(crate) fn from_table(table: &toml::Table) -> Read<Self> {
         Self::parse(&table.to_string(), "scenario").map_err(ScenarioError::in_generated_text)
+    }
+
+    /// Returns the plain TOML values, or `None` if an integer does not fit in an `i64`.
+    pub(crate) fn to_table(&self) -> Option<toml::Table> {
+        self.text.parse().ok()
     }
 
     /// Sets a key. An existing key keeps its position, and a new key goes to the end.
@@ -149,13 +163,27 @@ impl Document {
     }
 
     /// Passes each string and its key to `change` in document order, and replaces the string if `change` returns a new one.
-    pub(crate) fn change_strings(&mut self, mut change: impl FnMut(&str, &str) -> Option<String>) {
+    #[doc(hidden)]
+    pub fn change_strings(&mut self, mut change: impl FnMut(&str, &str) -> Option<String>) {
         let mut all = descendants(&self.root);
         all.sort_by_key(|(_, value)| value.span().start);
         let changed = all.iter().filter_map(|(key, value)| Some((value.span(), change(key.get_ref(), value.get_ref().as_str()?)?)));
-        for (span, text) in changed.collect::<Vec<_>>().into_iter().rev() {
-            self.replace(span, &text.into());
+        let changes = changed.map(|(span, text)| (span, text.into())).collect();
+        self.replace_all(changes);
+    }
+
+    /// Replaces several values. The spans must be in document order and must not overlap.
+    pub(super) fn replace_all(&mut self, changes: Vec<(Range<usize>, Literal)>) {
+        for (span, value) in changes.into_iter().rev() {
+            self.replace(span, &value);
         }
+    }
+
+    /// Returns a copy that has one top-level key on each line and omits the given keys.
+    pub(super) fn without(&self, keys: &[&str]) -> Self {
+        let mut kept: Vec<_> = self.root.iter().filter(|(key, _)| !keys.contains(&key.get_ref().as_ref())).collect();
+        kept.sort_by_key(|(key, _)| key.span().start);
+        kept.into_iter().fold(Self::default(), |all, (key, value)| all.with(key.get_ref(), Literal::written(&self.text, value)))
     }
 
     /// Returns whether the document has a top-level key.

@@ -18,6 +18,7 @@ use proptest::prelude::*;
 use super::drawn::DrawnScenario;
 use crate::ids::ProcessId;
 use crate::protocol::NewTopic;
+use crate::scenario::fault_kinds::duration_key;
 use crate::scenario::{ChaosKind, Document, Scenario, When};
 use crate::time::{Duration, Instant};
 
@@ -144,22 +145,21 @@ pub(super) fn with_faults(scenario: &Scenario, kinds: &[ChaosKind], draws: &[Fau
 fn table(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> Document {
     let (fault, lasts) = (Document::of("at", time.start), Duration(time.end.0 - time.start.0));
     let link = Document::of("from", target).with("to", other);
-    let (fault, end) = match kind {
-        ChaosKind::Crash | ChaosKind::ClientCrash => (fault.with("crash", target), "restart-after"),
-        ChaosKind::Power => (fault.with("power-off", target), "restart-after"),
-        ChaosKind::ShutDown | ChaosKind::ClientClose => (fault.with("shutdown", target), "restart-after"),
-        ChaosKind::Pause | ChaosKind::ClientPause => (fault.with("pause", target), "resume-after"),
-        ChaosKind::Flap => (fault.with("cut", vec![target, other]).with("flap-every", "100ms"), "heal-after"),
-        ChaosKind::Loss => (fault.with("loss", link.with("percent", 20)), "heal-after"),
-        ChaosKind::Delay => (fault.with("delay", link.with("by", "100ms")), "heal-after"),
-        ChaosKind::Jitter => (fault.with("delay", link.with("by", "1ms").with("up-to", "200ms")), "heal-after"),
-        ChaosKind::Stalls => {
-            (fault.with("disk", Document::of("of", target).with("fault", "stalls").with("stall", "300ms")), "heal-after")
-        }
+    let fault = match kind {
+        ChaosKind::Crash | ChaosKind::ClientCrash => fault.with("crash", target),
+        ChaosKind::Power => fault.with("power-off", target),
+        ChaosKind::ShutDown | ChaosKind::ClientClose => fault.with("shutdown", target),
+        ChaosKind::Pause | ChaosKind::ClientPause => fault.with("pause", target),
+        ChaosKind::Flap => fault.with("cut", vec![target, other]).with("flap-every", "100ms"),
+        ChaosKind::Loss => fault.with("loss", link.with("percent", 20)),
+        ChaosKind::Delay => fault.with("delay", link.with("by", "100ms")),
+        ChaosKind::Jitter => fault.with("delay", link.with("by", "1ms").with("up-to", "200ms")),
+        ChaosKind::Stalls => fault.with("disk", Document::of("of", target).with("fault", "stalls").with("stall", "300ms")),
         // A clock jump has no duration, so the generated duration is used as the size of the jump.
         ChaosKind::ClockJump => return fault.with("clock-jump", Document::of("process", target).with("by", lasts)),
-        _ => (fault.with("cut", vec![target, other]), "heal-after"),
+        _ => fault.with("cut", vec![target, other]),
     };
+    let end = duration_key(&fault).expect("each of these faults has a duration");
     fault.with(end, lasts)
 }
 

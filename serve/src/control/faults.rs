@@ -4,7 +4,8 @@ use serde::Serialize;
 use tribunal::event::FaultIndex;
 use tribunal::ids::ProcessId;
 use tribunal::live::Live;
-use tribunal::scenario::{AnswerSpec, Document, FaultAction};
+use tribunal::scenario::fault_kinds::missing_duration_key;
+use tribunal::scenario::{Document, FaultAction};
 use tribunal::time::Duration;
 
 use super::condition::is_in_service;
@@ -12,8 +13,6 @@ use super::{ClusterControl, ControlError, ControlErrorKind};
 
 /// The time limit for a server to shut down, or to be back in service after a restart.
 const SERVER_TIME_MAX: Duration = Duration::from_secs(60);
-/// The actions that last until `heal-after` has elapsed.
-const HEALED: [&str; 7] = ["cut", "loss", "delay", "duplicate", "clock-drift", "revoke", "token-outage"];
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
@@ -97,16 +96,5 @@ impl ClusterControl {
             live.end_fault(number);
         }
         Ok(())
-    }
-}
-
-/// Returns the key for the duration of a fault that has a lasting effect but does not state when it ends.
-fn missing_duration_key(fault: &Document) -> Option<&'static str> {
-    let is_endless = |key| fault.string(key).is_some_and(|text| AnswerSpec::read(text).is_ok_and(|spec| spec.times.is_none()));
-    match () {
-        () if ["heal", "heal-after", "resume-after"].into_iter().any(|key| fault.has(key)) => None,
-        () if fault.has("pause") => Some("resume-after"),
-        () if HEALED.into_iter().any(|key| fault.has(key)) || is_endless("response") => Some("heal-after"),
-        () => None,
     }
 }

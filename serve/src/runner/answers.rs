@@ -3,7 +3,8 @@
 
 use tribunal::event::FaultIndex;
 use tribunal::live::Live;
-use tribunal::scenario::{AnswerSpec, Document, FaultAction, Scenario};
+use tribunal::scenario::fault_kinds::missing_duration_key;
+use tribunal::scenario::{Document, FaultAction, Scenario};
 
 use crate::SetupError;
 
@@ -17,8 +18,9 @@ pub(super) struct HarmedAnswers {
 /// Injects the faults given with `--response-fault`. Returns an error if a fault refers to something that does not exist.
 pub(super) fn strike(live: &mut Live, answers: &[String]) -> Result<Vec<HarmedAnswers>, SetupError> {
     let struck = answers.iter().map(|text| {
-        let has_end = AnswerSpec::read(text).is_ok_and(|spec| spec.times.is_some());
-        let struck = live.inject(Document::of("answer", text), (!has_end).then_some("heal-after"))?;
+        let fault = Document::of("answer", text);
+        let ends_by = missing_duration_key(&fault);
+        let struck = live.inject(fault, ends_by)?;
         Ok(HarmedAnswers { text: text.clone(), fault: index(struck.number), count: 0 })
     });
     struck.collect()

@@ -33,6 +33,16 @@ impl Scenario {
         Ok(values)
     }
 
+    /// Returns the `[[faults]]` tables in the scenario's text, each with one key per line.
+    pub(crate) fn fault_documents(&self) -> Vec<Document> {
+        let root = self.table().unwrap_or_default();
+        let faults = root.get("faults").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_table);
+        let add_key = |fault: Document, (key, value): (&String, &Value)| {
+            fault.with(key, Literal::parse(&value.to_string(), "fault").expect("a printed value is valid TOML"))
+        };
+        faults.map(|fault| fault.iter().fold(Document::default(), add_key)).collect()
+    }
+
     /// Reads a scenario from keys such as those of [`Scenario::to_values`]. `name` identifies the scenario in error messages.
     pub fn from_values(values: &Table, seed: u64, name: &str) -> Result<Self, ScenarioError> {
         let is_section = |value: &Value| value.as_array().and_then(|items| items.first()).unwrap_or(value).is_table();

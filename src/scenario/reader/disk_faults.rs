@@ -10,7 +10,7 @@ use crate::scenario::format::fault_tables::{DISK_FAULT, LOSE_FILE, TIMES_MAX};
 use crate::scenario::parts::fault_model::{FaultAction, FileKind, FileSpec};
 use crate::scenario::reader::amount;
 use crate::scenario::reader::scope::NamesInScope;
-use crate::scenario::reader::target::{AllowedTargets, side, side_text, target};
+use crate::scenario::reader::target::{allowed_targets, side, side_text, target};
 use crate::time::Duration;
 
 /// The description of the file syntax, for the schema.
@@ -56,7 +56,7 @@ pub(in crate::scenario) const METADATA: &str = "__cluster_metadata";
 pub(in crate::scenario) fn disk(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     let table = item.table(&DISK_FAULT)?;
     let of = table.need("of");
-    let targets = side(scope, &of, AllowedTargets::Server)?;
+    let targets = side(scope, &of, allowed_targets(item))?;
     let word = table.need("fault");
     let index = DISK_WORDS.iter().position(|other| *other == word.written());
     let fault = index.and_then(|index| FAULTS.get(index).copied()).expect("the value was already validated against the schema");
@@ -102,7 +102,7 @@ fn failing(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<FileSpec> {
 pub(in crate::scenario) fn lose_file(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     let table = item.table(&LOSE_FILE)?;
     let of = table.need("of");
-    let target = target(scope, &of, AllowedTargets::Named)?;
+    let target = target(scope, &of, allowed_targets(item))?;
     let named = table.need("file");
     let file = file(&named, scope)?;
     table.close();

@@ -10,6 +10,7 @@ use crate::event::CrashKind;
 use crate::ids::ProcessId;
 use crate::scenario::ORDER_TIMEOUT;
 use crate::scenario::error::{LineCounter, Read, ScenarioError};
+use crate::scenario::fault_kinds::{Bounds, Ending, FAULT_KINDS, FaultKind};
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::fault_tables::{DRIFT, DRIFT_MAX, FAULT, JUMP};
 use crate::scenario::parts::fault_model::{FaultAction, FaultSpec, Role, Target, When};
@@ -19,84 +20,9 @@ use crate::scenario::reader::disk_faults::{disk, lose_file};
 use crate::scenario::reader::links::{cut, delay, forget_connections, share};
 use crate::scenario::reader::releases::rolling_upgrade;
 use crate::scenario::reader::scope::NamesInScope;
-use crate::scenario::reader::target::{AllowedTargets, side, side_text, target};
+use crate::scenario::reader::target::{allowed_targets, side, side_text, target};
 use crate::scenario::reader::trigger::trigger;
 use crate::time::{Duration, Instant};
-
-/// Lists each fault action and how it ends.
-const ACTIONS: [(&str, Ending); 24] = [
-    ("crash", Ending::Restart),
-    ("power-off", Ending::Restart),
-    ("replace-disk", Ending::Restart),
-    ("shutdown", Ending::Restart),
-    ("rolling-restart", Ending::None),
-    ("restart", Ending::None),
-    ("pause", Ending::Resume),
-    ("cut", Ending::Heal),
-    ("loss", Ending::Heal),
-    ("delay", Ending::Heal),
-    ("duplicate", Ending::Heal),
-    ("response", Ending::Heal),
-    ("clock-jump", Ending::Undo),
-    ("clock-drift", Ending::Heal),
-    ("disk", Ending::Heal),
-    ("lose-file", Ending::None),
-    ("revoke", Ending::Heal),
-    ("change-password", Ending::Heal),
-    ("renew-certificate", Ending::None),
-    ("token-outage", Ending::Heal),
-    ("admin", Ending::None),
-    ("switch-protocol", Ending::None),
-    ("rolling-upgrade", Ending::None),
-    ("forget-connections", Ending::None),
-];
-
-/// The actions that random faults never take.
-const UNBOUNDED: [&str; 9] = [
-    "rolling-restart",
-    "restart",
-    "response",
-    "lose-file",
-    "change-password",
-    "renew-certificate",
-    "token-outage",
-    "rolling-upgrade",
-    "forget-connections",
-];
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Ending {
-    /// The action is instantaneous.
-    None,
-    /// The fault ends with a restart if the optional `restart-after` key is set.
-    Restart,
-    /// The action requires `resume-after` or `heal = "never"`.
-    Resume,
-    /// The action requires `heal-after` or `heal = "never"`.
-    Heal,
-    /// The action is reversed if the optional `heal-after` key is set.
-    Undo,
-}
-
-impl Ending {
-    fn key(self) -> Option<&'static str> {
-        match self {
-            Self::None => None,
-            Self::Restart => Some("restart-after"),
-            Self::Resume => Some("resume-after"),
-            Self::Heal | Self::Undo => Some("heal-after"),
-        }
-    }
-
-    /// Returns the verb that describes the end of the fault, such as `restart` or `heal`.
-    fn verb(self) -> &'static str {
-        match self {
-            Self::None | Self::Restart => "restart",
-            Self::Resume => "resume",
-            Self::Heal | Self::Undo => "heal",
-        }
-    }
-}
 
 pub(in crate::scenario) fn faults(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<Vec<FaultSpec>> {
     let mut lines = LineCounter::default();
@@ -109,7 +35,7 @@ pub(in crate::scenario) fn fault(table: &ReadTable<'_>, scope: &NamesInScope) ->
 
 fn read_fault(table: &ReadTable<'_>, scope: &NamesInScope, line: u32) -> Read<FaultSpec> {
     let (when, when_text) = when(table, scope)?;
-    let (action_item, ending) = action(table)?;
+    let (action_item, kind) = action(table)?;
     let one_way = table.get("one-way");
     if let Some(item) = one_way.as_ref().filter(|_| action_item.key != "cut") {
         return Err(item.bad(format!("`one-way` applies only to `cut`, not to `{}`", action_item.key)));
@@ -123,14 +49,14 @@ fn read_fault(table: &ReadTable<'_>, scope: &NamesInScope, line: u32) -> Read<Fa
     if let Some(item) = idle.as_ref().filter(|_| action_item.key != "forget-connections") {
         return Err(item.bad(format!("`idle-timeout` applies only to `forget-connections`, not to `{}`", action_item.key)));
     }
-    let ending = if idle.is_some() { Ending::Heal } else { ending };
+    let ending = kind.effective_ending(idle.is_some());
     let between = pause_between(table, &action_item)?;
     let (action, what) = match action_item.key {
         "cut" => cut(&action_item, is_one_way, flap.as_ref(), scope)?,
         "forget-connections" => forget_connections(&action_item, idle.as_ref(), scope)?,
         _ => read_action(&action_item, between, scope)?,
     };
-    let when = bounded(table, when, &action_item, &action)?;
+    let when = bounded(table, when, kind, &action_item, &action)?;
     // The shrinker writes out every random clock jump, even one that happens to be zero.
     if matches!((&action, &when), (FaultAction::ClockJump { by_us: 0, .. }, When::At(_) | When::After(..))) {
         return Err(action_item.table(&JUMP)?.need("by").bad("`by` must not be zero"));
@@ -175,14 +101,14 @@ fn when(table: &ReadTable<'_>, scope: &NamesInScope) -> Read<(When, String)> {
 }
 
 /// Applies the `bounded` key, which is valid only for the faults that `[chaos]` can generate.
-fn bounded(table: &ReadTable<'_>, when: When, action_item: &KeyItem<'_>, action: &FaultAction) -> Read<When> {
+fn bounded(table: &ReadTable<'_>, when: When, kind: FaultKind, action_item: &KeyItem<'_>, action: &FaultAction) -> Read<When> {
     let Some(item) = table.get("bounded") else { return Ok(when) };
     if !item.truth()? {
         return Ok(when);
     }
     let Some(at) = when.time() else { return Err(item.bad("`bounded` requires `at`")) };
-    if UNBOUNDED.contains(&action_item.key) {
-        let valid: Vec<_> = ACTIONS.iter().map(|(key, _)| *key).filter(|key| !UNBOUNDED.contains(key)).collect();
+    if kind.bounds == Bounds::Rejected {
+        let valid: Vec<_> = FAULT_KINDS.iter().filter(|kind| kind.bounds != Bounds::Rejected).map(|kind| kind.key).collect();
         let wrong = item.bad(format!("`bounded` cannot be used with `{}`", action_item.key));
         return Err(wrong.help(format!("the actions that can be bounded are {}", valid.join(", "))));
     }
@@ -210,34 +136,34 @@ fn pause_between(table: &ReadTable<'_>, action: &KeyItem<'_>) -> Read<Duration> 
     }
 }
 
-fn action<'a>(table: &ReadTable<'a>) -> Read<(KeyItem<'a>, Ending)> {
-    let mut found: Option<(KeyItem<'a>, Ending)> = None;
-    for (key, ending) in ACTIONS {
-        let Some(item) = table.get(key) else { continue };
+fn action<'a>(table: &ReadTable<'a>) -> Read<(KeyItem<'a>, FaultKind)> {
+    let mut found: Option<(KeyItem<'a>, FaultKind)> = None;
+    for kind in FAULT_KINDS {
+        let Some(item) = table.get(kind.key) else { continue };
         if let Some((first, _)) = &found {
             return Err(item.bad(format!("a fault can have only one action, but this fault already has `{}`", first.key)));
         }
-        found = Some((item, ending));
+        found = Some((item, *kind));
     }
     found.ok_or_else(|| {
-        let names: Vec<_> = ACTIONS.iter().map(|(key, _)| format!("`{key}`")).collect();
+        let names: Vec<_> = FAULT_KINDS.iter().map(|kind| format!("`{}`", kind.key)).collect();
         table.bad("this fault has no action").help(format!("expected one of {}", names.join(", ")))
     })
 }
 
 fn read_action(item: &KeyItem<'_>, between: Duration, scope: &NamesInScope) -> Read<(FaultAction, String)> {
-    let several = |wanted| side(scope, item, wanted);
-    let crash = |kind, wanted| Ok(FaultAction::Crash { targets: several(wanted)?, kind });
+    let several = || side(scope, item, allowed_targets(item));
+    let crash = |kind| Ok(FaultAction::Crash { targets: several()?, kind });
     let named = |verb: &str| side_text(item).map(|word| format!("{verb} {word}"));
     Ok(match item.key {
-        "crash" => (crash(CrashKind::Process, AllowedTargets::Any)?, named("crash")?),
-        "power-off" => (crash(CrashKind::Power, AllowedTargets::Server)?, named("power off")?),
-        "replace-disk" => (crash(CrashKind::DiskReplaced, AllowedTargets::Server)?, named("replace the disk of")?),
-        "shutdown" => (FaultAction::ShutDown { targets: several(AllowedTargets::Closable)? }, named("shut down")?),
+        "crash" => (crash(CrashKind::Process)?, named("crash")?),
+        "power-off" => (crash(CrashKind::Power)?, named("power off")?),
+        "replace-disk" => (crash(CrashKind::DiskReplaced)?, named("replace the disk of")?),
+        "shutdown" => (FaultAction::ShutDown { targets: several()? }, named("shut down")?),
         "rolling-restart" => rolling_restart(item, between, scope)?,
         "rolling-upgrade" => rolling_upgrade(item, between, scope)?,
-        "restart" => (FaultAction::Restart { targets: several(AllowedTargets::Down)? }, named("restart")?),
-        "pause" => (FaultAction::Pause { targets: several(AllowedTargets::Any)? }, named("pause")?),
+        "restart" => (FaultAction::Restart { targets: several()? }, named("restart")?),
+        "pause" => (FaultAction::Pause { targets: several()? }, named("pause")?),
         "loss" | "duplicate" => share(item, scope)?,
         "delay" => delay(item, scope)?,
         "response" => answer(item, scope)?,
@@ -262,7 +188,7 @@ fn rolling_restart(item: &KeyItem<'_>, between: Duration, scope: &NamesInScope) 
 }
 
 fn switch_protocol(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<FaultAction> {
-    let targets = side(scope, item, AllowedTargets::Closable)?;
+    let targets = side(scope, item, allowed_targets(item))?;
     let is_server = |target: &Target| match target {
         Target::Process(process) => !matches!(process, ProcessId::Client(_)),
         Target::Role(role) => role.is_of_servers(),
@@ -282,7 +208,7 @@ fn clock_jump(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, St
     let by = table.need("by");
     let by_us = by.shift()?;
     table.close();
-    let target = target(scope, &process, AllowedTargets::One)?;
+    let target = target(scope, &process, allowed_targets(item))?;
     Ok((FaultAction::ClockJump { target, by_us }, format!("jump the clock of {} by {}", process.written(), by.written())))
 }
 
@@ -292,7 +218,7 @@ fn clock_drift(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, S
     let rate = table.need("ppm");
     let ppm = rate.number(-DRIFT_MAX, DRIFT_MAX)?;
     table.close();
-    let target = target(scope, &process, AllowedTargets::One)?;
+    let target = target(scope, &process, allowed_targets(item))?;
     Ok((FaultAction::ClockDrift { target, ppm }, format!("drift the clocks of {} by {} ppm", process.written(), rate.written())))
 }
 
@@ -308,14 +234,13 @@ fn end(
 ) -> Read<(Option<Duration>, String)> {
     // First check whether the fault's end is specified with the wrong key, such as `heal-after` for a pause. Reporting the wrong
     // key is more helpful than reporting that the correct key is missing.
-    for other in [Ending::Restart, Ending::Resume, Ending::Heal] {
-        let key = other.key().expect("restart, resume and heal each have a scenario key");
-        if let Some(item) = table.get(key).filter(|_| other.key() != ending.key()) {
+    for key in Ending::KEYS {
+        if let Some(item) = table.get(key).filter(|_| Some(key) != ending.key()) {
             return Err(misplaced(&item, action, ending));
         }
     }
     let never = table.get("heal");
-    if let Some(item) = never.as_ref().filter(|_| matches!(ending, Ending::None | Ending::Restart | Ending::Undo)) {
+    if let Some(item) = never.as_ref().filter(|_| !ending.is_required()) {
         return Err(misplaced(item, action, ending));
     }
     let after = ending.key().and_then(|key| table.get(key));
@@ -330,7 +255,7 @@ fn end(
         (None, Some(_)) => Ok((None, format!(", never {}", if ending == Ending::Resume { "resumed" } else { "healed" }))),
         // A crashed process does not have to restart, because the convergence check ignores processes that are down. Any other
         // permanent fault must be declared explicitly, because omitting the end of a fault is usually an oversight.
-        (None, None) if ends_itself || matches!(ending, Ending::None | Ending::Restart | Ending::Undo) => Ok((None, String::new())),
+        (None, None) if ends_itself || !ending.is_required() => Ok((None, String::new())),
         (None, None) => {
             let key = ending.key().unwrap_or_default();
             let wrong = table.bad(format!("this `{}` fault never ends", action.key));

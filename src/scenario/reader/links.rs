@@ -7,7 +7,7 @@ use crate::scenario::format::fault_tables::{SHARE, SLOW};
 use crate::scenario::parts::fault_model::{FaultAction, MessageSpec, Role, Target};
 use crate::scenario::reader::messages::api_of;
 use crate::scenario::reader::scope::NamesInScope;
-use crate::scenario::reader::target::{AllowedTargets, side, side_text};
+use crate::scenario::reader::target::{allowed_targets, side, side_text};
 use crate::time::Duration;
 
 struct Sides {
@@ -18,7 +18,7 @@ struct Sides {
 }
 
 fn sides(whole: &KeyItem<'_>, from: &KeyItem<'_>, to: &KeyItem<'_>, scope: &NamesInScope) -> Read<Sides> {
-    let read = |item| side(scope, item, AllowedTargets::Any);
+    let read = |item| side(scope, item, allowed_targets(whole));
     let read = Sides { from: read(from)?, to: read(to)?, from_text: side_text(from)?, to_text: side_text(to)? };
     // Servers send some kinds of message to each other, so a fault for one API can have the same servers on both sides.
     let both = read.from.iter().find(|target| read.to.contains(target)).filter(|_| whole.value.get("api").is_none());

@@ -5,11 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use toml::{Table, Value};
-
 use crate::event::FaultIndex;
 use crate::scenario::changes::add::read_extended;
 use crate::scenario::error::{Read, ScenarioError, SourceText};
+use crate::scenario::fault_kinds::{FaultKind, START_KEYS, sides};
 use crate::scenario::format::canonical::normalized;
 use crate::scenario::format::document::{KeyItem, ReadTable, parse};
 use crate::scenario::format::region_tables::LINE;
@@ -46,28 +45,19 @@ impl Scenario {
     #[must_use]
     pub fn line_faults(&self) -> BTreeMap<FaultIndex, String> {
         let Some(line) = &self.geography.line else { return BTreeMap::new() };
-        let root = self.table().unwrap_or_default();
-        let faults = root.get("faults").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_table);
-        let keys = |fault: &Table| -> String {
-            let timeless = fault.iter().filter(|(key, _)| !["at", "after", "delay-after"].contains(&key.as_str()));
-            timeless.map(|(key, value)| format!("{key} = {value}\n")).collect()
-        };
-        let of_line = (0..=u16::MAX).zip(faults).filter(|(_, fault)| is_between(fault, line));
-        of_line.map(|(index, fault)| (FaultIndex(index), keys(fault))).collect()
+        let of_line = (0..=u16::MAX).zip(self.fault_documents()).filter(|(_, fault)| is_between(fault, line));
+        of_line.map(|(index, fault)| (FaultIndex(index), fault.without(&START_KEYS).text)).collect()
     }
 }
 
 /// Returns whether a fault affects the link between the two clusters.
-fn is_between(fault: &Table, line: &Line) -> bool {
-    let is_cluster = |side: &Value| {
-        let side = side.as_array().filter(|names| names.len() == 1).and_then(|names| names.first()).unwrap_or(side);
-        let name = side.as_str().unwrap_or_default();
+fn is_between(fault: &Document, line: &Line) -> bool {
+    let is_cluster = |side: &Vec<&str>| {
+        let [name] = side[..] else { return false };
         let name = name.strip_prefix("region(").and_then(|name| name.strip_suffix(')')).unwrap_or(name);
         name == line.from || name == line.to
     };
-    let cuts = fault.get("cut").and_then(Value::as_array).is_some_and(|sides| sides.iter().all(is_cluster));
-    let mut links = ["loss", "delay", "duplicate"].into_iter().filter_map(|key| fault.get(key));
-    cuts || links.any(|link| ["from", "to"].into_iter().all(|side| link.get(side).is_some_and(is_cluster)))
+    FaultKind::from_document(fault).is_some_and(FaultKind::is_link) && sides(fault).iter().all(is_cluster)
 }
 
 /// Passes the root table of a file to the `look` callback, without parsing the nested tables.

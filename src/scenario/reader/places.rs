@@ -2,12 +2,9 @@
 
 use crate::ids::ProcessId;
 use crate::scenario::error::Read;
+use crate::scenario::fault_kinds::{AllowedTargets, is_link_end};
 use crate::scenario::format::document::KeyItem;
 use crate::scenario::reader::scope::NamesInScope;
-use crate::scenario::reader::target::AllowedTargets;
-
-/// The TOML keys that specify the ends of a network link.
-const SIDES: [&str; 3] = ["cut", "from", "to"];
 
 /// Returns the processes in a region or cluster, excluding processes that the fault cannot affect. Returns `None` if `text` does
 /// not name a region or cluster.
@@ -23,7 +20,7 @@ pub(in crate::scenario) fn place(
     let machines = match (geography.region(name), &geography.line) {
         (Some(region), _) => region.machines.clone(),
         (None, Some(line)) if line.from == name => scope.servers().collect(),
-        (None, Some(line)) if line.to == name && SIDES.contains(&item.key) => line.far_client.into_iter().collect(),
+        (None, Some(line)) if line.to == name && is_link_end(item.key) => line.far_client.into_iter().collect(),
         (None, Some(line)) if line.to == name => return Err(of_other_cluster(item, name)),
         _ if in_brackets.is_none() => return Ok(None),
         _ => {

@@ -9,7 +9,7 @@ use crate::scenario::format::tables::SERVER;
 use crate::scenario::parts::fault_model::{FaultAction, Target};
 use crate::scenario::parts::releases::MixedReleases;
 use crate::scenario::reader::scope::NamesInScope;
-use crate::scenario::reader::target::{AllowedTargets, side, side_text};
+use crate::scenario::reader::target::{allowed_targets, side, side_text};
 use crate::time::Duration;
 
 pub(in crate::scenario) fn release(item: &KeyItem<'_>) -> Read<Release> {
@@ -50,7 +50,7 @@ pub(in crate::scenario) fn rolling_upgrade(
     let table = item.table(&UPGRADE)?;
     let to = table.need("to");
     let (targets, who) = match table.get("of") {
-        Some(of) => (side(scope, &of, AllowedTargets::Server)?, side_text(&of)?),
+        Some(of) => (side(scope, &of, allowed_targets(item))?, side_text(&of)?),
         None => (scope.servers().map(Target::Process).collect(), "all servers".to_owned()),
     };
     table.close();

@@ -3,6 +3,7 @@
 use crate::config::nearest;
 use crate::ids::ProcessId;
 use crate::scenario::error::Read;
+use crate::scenario::fault_kinds::{AllowedTargets, FaultKind};
 use crate::scenario::format::document::KeyItem;
 use crate::scenario::parts::fault_model::{Role, Target};
 use crate::scenario::reader::places::{place, within_cluster};
@@ -20,21 +21,9 @@ const OF_TRANSACTION: &str = "transaction-coordinator";
 const ROLES: &str = "the valid roles are leader(…), follower(…), followers(…), controller, controllers, voters-but-leader, \
  rack(…), region(…), coordinator(…), transaction-coordinator(…), members(…) and owner(…)";
 
-/// The kinds of target that an action accepts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::scenario) enum AllowedTargets {
-    /// Accepts exactly one process of any kind.
-    One,
-    /// Accepts only servers, because clients have no disks.
-    Server,
-    /// Servers and consumers. Producers are excluded because they have no controlled shutdown.
-    Closable,
-    /// A single server. The server must be selected by name, because a stopped server has no role.
-    Named,
-    /// Any processes. The processes must be selected by name, because a stopped process has no role.
-    Down,
-    /// Any processes.
-    Any,
+/// Returns the kinds of target that a fault's action accepts.
+pub(in crate::scenario) fn allowed_targets(action: &KeyItem<'_>) -> AllowedTargets {
+    FaultKind::from_key(action.key).expect("the action is in the table of faults").allowed
 }
 
 pub(in crate::scenario) fn target(scope: &NamesInScope, item: &KeyItem<'_>, wanted: AllowedTargets) -> Read<Target> {

@@ -4,6 +4,7 @@
 use toml::{Table, Value};
 
 use super::draft::Draft;
+use crate::scenario::fault_kinds::{Bounds, Ending, FaultKind};
 use crate::scenario::{read_time, time_text};
 use crate::time::Duration;
 
@@ -58,11 +59,13 @@ pub(super) fn silence(client: &mut Table) {
 pub(super) fn without_bounds(draft: &Draft) -> Draft {
     let mut plain = draft.clone();
     let faults = plain.0.get_mut("faults").and_then(Value::as_array_mut).into_iter().flatten().filter_map(Value::as_table_mut);
-    let has_limits = |fault: &Table| {
-        ["crash", "power-off", "replace-disk", "shutdown", "pause", "disk"].iter().any(|key| fault.contains_key(*key))
-    };
+    let has_limits = |fault: &Table| fault_kind(fault).is_some_and(|kind| kind.bounds == Bounds::Limited);
     faults.filter(|fault| !has_limits(fault)).for_each(|fault| _ = fault.remove("bounded"));
     plain
+}
+
+fn fault_kind(fault: &Table) -> Option<FaultKind> {
+    fault.keys().find_map(|key| FaultKind::from_key(key))
 }
 
 /// Returns a topic's name or a client's ID.
@@ -199,11 +202,11 @@ pub(super) fn ends_at(draft: &Draft, end: Duration) -> Draft {
         tables.retain(|table| table.as_table().and_then(|table| time_of(table, "at")).is_none_or(|at| at < end));
         for table in tables.iter_mut().filter_map(Value::as_table_mut) {
             let begins = time_of(table, "at").unwrap_or_default();
-            for key in ["restart-after", "heal-after", "resume-after"] {
+            for key in Ending::KEYS {
                 if time_of(table, key).is_some_and(|after| begins.plus(after) >= end) {
                     table.remove(key);
                     // Except for a crash or a clock jump, a fault that never ends requires `heal = "never"`.
-                    if key != "restart-after" && !table.contains_key("clock-jump") {
+                    if !fault_kind(table).is_some_and(|kind| matches!(kind.ending, Ending::Restart | Ending::Undo)) {
                         table.insert("heal".to_owned(), Value::String("never".to_owned()));
                     }
                 }

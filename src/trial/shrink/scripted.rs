@@ -4,15 +4,14 @@
 
 use std::collections::BTreeMap;
 
-use toml::{Table, Value};
-
 use super::draft::Draft;
 use super::edits::ends_at;
 use super::search::RandomEvents;
 use crate::event::CrashKind;
 use crate::ids::ProcessId;
 use crate::protocol::APIS_BY_WORD;
-use crate::scenario::{FaultAction, FaultSpec, MessageSpec, Scenario, SecurityFault, Target};
+use crate::scenario::fault_kinds::duration_key;
+use crate::scenario::{Document, FaultAction, FaultSpec, Literal, MessageSpec, Scenario, SecurityFault, Target};
 use crate::scenario::{disk_fault_word, order_text, permission_text, time_text};
 use crate::time::{Duration, Instant};
 
@@ -29,112 +28,69 @@ pub(super) fn with_scripted_faults(draft: &Draft, scenario: &Scenario) -> Option
     let names: BTreeMap<ProcessId, String> = scenario.processes().into_iter().collect();
     let name = |process: ProcessId| names.get(&process).cloned().unwrap_or_else(|| process.to_string());
     for fault in RandomEvents::of(scenario).faults {
-        let table = scripted(&fault, &name)?;
-        draft.list("faults").push(Value::Table(table));
+        let table = scripted(&fault, &name)?.to_table()?;
+        draft.list("faults").push(table.into());
     }
     Some(draft)
 }
 
-fn text(text: impl Into<String>) -> Value {
-    Value::String(text.into())
-}
-
-fn table<const N: usize>(entries: [(&str, Value); N]) -> Table {
-    entries.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
-}
-
-fn side(targets: &[Target], name: &dyn Fn(ProcessId) -> String) -> Value {
+fn side(targets: &[Target], name: &dyn Fn(ProcessId) -> String) -> Literal {
     let names = targets.iter().filter_map(|target| match target {
-        Target::Process(process) => Some(text(name(*process))),
+        Target::Process(process) => Some(name(*process)),
         Target::Role(_) => None,
     });
-    let mut names: Vec<Value> = names.collect();
-    if names.len() == 1 { names.remove(0) } else { Value::Array(names) }
+    let mut names: Vec<String> = names.collect();
+    if names.len() == 1 { names.remove(0).into() } else { names.into() }
 }
 
 /// Converts a fault to a scenario table. Returns `None` if the scenario format cannot express the fault.
-fn scripted(fault: &FaultSpec, name: &dyn Fn(ProcessId) -> String) -> Option<Table> {
-    let at = text(time_text(fault.when.time()?.since(Instant::ZERO)));
+fn scripted(fault: &FaultSpec, name: &dyn Fn(ProcessId) -> String) -> Option<Document> {
     let link = |from: &[Target], to: &[Target], only: &Option<MessageSpec>| {
-        let mut link = table([("from", side(from, name)), ("to", side(to, name))]);
-        link.extend(only.map(message_keys).unwrap_or_default());
-        link
+        Document::of("from", side(from, name)).with("to", side(to, name)).and(only.map(message_keys).unwrap_or_default())
     };
-    let with = |mut link: Table, more: &[(&str, Value)]| {
-        link.extend(more.iter().map(|(key, value)| ((*key).to_owned(), value.clone())));
-        Value::Table(link)
-    };
-    let percent = |ppm: u32| Value::Integer(i64::from(ppm / PERCENT));
-    let (mut fields, end) = match &fault.action {
-        FaultAction::Crash { targets, kind } => {
-            let action = match kind {
-                CrashKind::Power => "power-off",
-                CrashKind::DiskReplaced => "replace-disk",
-                _ => "crash",
-            };
-            (table([(action, side(targets, name))]), "restart-after")
-        }
-        FaultAction::ShutDown { targets } => (table([("shutdown", side(targets, name))]), "restart-after"),
-        FaultAction::Pause { targets } => (table([("pause", side(targets, name))]), "resume-after"),
-        FaultAction::Cut { from, to, one_way } => {
-            let mut cut = table([("cut", Value::Array(vec![side(from, name), side(to, name)]))]);
-            if *one_way {
-                cut.insert("one-way".to_owned(), Value::Boolean(true));
-            }
-            (cut, "heal-after")
-        }
-        FaultAction::Flap { from, to, every, .. } => {
-            let sides = Value::Array(vec![side(from, name), side(to, name)]);
-            (table([("cut", sides), ("flap-every", text(time_text(*every)))]), "heal-after")
-        }
-        FaultAction::Loss { from, to, ppm, only } => {
-            (table([("loss", with(link(from, to, only), &[("percent", percent(*ppm))]))]), "heal-after")
-        }
+    let cut = |from: &[Target], to: &[Target]| Document::of("cut", vec![side(from, name), side(to, name)]);
+    let clock = |target: &Target| Document::of("process", side(std::slice::from_ref(target), name));
+    let action = match &fault.action {
+        FaultAction::Crash { targets, kind: CrashKind::Power } => Document::of("power-off", side(targets, name)),
+        FaultAction::Crash { targets, kind: CrashKind::DiskReplaced } => Document::of("replace-disk", side(targets, name)),
+        FaultAction::Crash { targets, .. } => Document::of("crash", side(targets, name)),
+        FaultAction::ShutDown { targets } => Document::of("shutdown", side(targets, name)),
+        FaultAction::Pause { targets } => Document::of("pause", side(targets, name)),
+        FaultAction::Cut { from, to, one_way } => cut(from, to).with_some("one-way", one_way.then_some(true)),
+        FaultAction::Flap { from, to, every, .. } => cut(from, to).with("flap-every", *every),
+        FaultAction::Loss { from, to, ppm, only } => Document::of("loss", link(from, to, only).with("percent", ppm / PERCENT)),
         FaultAction::Duplicate { from, to, ppm, only } => {
-            (table([("duplicate", with(link(from, to, only), &[("percent", percent(*ppm))]))]), "heal-after")
+            Document::of("duplicate", link(from, to, only).with("percent", ppm / PERCENT))
         }
-        FaultAction::Delay { from, to, by, only } => {
-            (table([("delay", with(link(from, to, only), &[("by", text(time_text(*by)))]))]), "heal-after")
-        }
+        FaultAction::Delay { from, to, by, only } => Document::of("delay", link(from, to, only).with("by", *by)),
         FaultAction::Jitter { from, to, least, most, only } => {
-            let times = [("by", text(time_text(*least))), ("up-to", text(time_text(*most)))];
-            (table([("delay", with(link(from, to, only), &times))]), "heal-after")
+            Document::of("delay", link(from, to, only).with("by", *least).with("up-to", *most))
         }
         FaultAction::ClockJump { target, by_us } => {
             let sign = if *by_us < 0 { "-" } else { "" };
-            let by = text(format!("{sign}{}", time_text(Duration(by_us.unsigned_abs()))));
-            let process = side(std::slice::from_ref(target), name);
-            (table([("clock-jump", Value::Table(table([("process", process), ("by", by)])))]), "heal-after")
+            let by = format!("{sign}{}", time_text(Duration(by_us.unsigned_abs())));
+            Document::of("clock-jump", clock(target).with("by", by))
         }
-        FaultAction::ClockDrift { target, ppm } => {
-            let drift = table([("process", side(std::slice::from_ref(target), name)), ("ppm", Value::Integer(i64::from(*ppm)))]);
-            (table([("clock-drift", Value::Table(drift))]), "heal-after")
-        }
+        FaultAction::ClockDrift { target, ppm } => Document::of("clock-drift", clock(target).with("ppm", *ppm)),
         FaultAction::Disk { targets, fault, times, stall, .. } => {
             let word = disk_fault_word(*fault);
-            let mut disk = table([("of", side(targets, name)), ("fault", text(word))]);
-            if word == "stalls" {
-                disk.insert("stall".to_owned(), text(time_text(*stall)));
-            }
-            disk.extend(times.map(|times| ("times".to_owned(), Value::Integer(i64::from(times)))));
-            (table([("disk", Value::Table(disk))]), "heal-after")
+            let disk = Document::of("of", side(targets, name)).with("fault", word);
+            Document::of("disk", disk.with_some("stall", (word == "stalls").then_some(*stall)).with_some("times", *times))
         }
-        FaultAction::Security(SecurityFault::Revoke(acls)) => {
-            (table([("revoke", text(permission_text(acls.first()?)))]), "heal-after")
-        }
-        FaultAction::SwitchProtocol { targets } => (table([("switch-protocol", side(targets, name))]), ""),
-        FaultAction::Order(command) => (table([("admin", text(order_text(command)?))]), ""),
+        FaultAction::Security(SecurityFault::Revoke(acls)) => Document::of("revoke", permission_text(acls.first()?)),
+        FaultAction::SwitchProtocol { targets } => Document::of("switch-protocol", side(targets, name)),
+        FaultAction::Order(command) => Document::of("admin", order_text(command)?),
         _ => return None,
     };
-    fields.extend(table([("at", at), ("bounded", Value::Boolean(true))]));
-    if let Some(lasts) = fault.lasts.filter(|_| !end.is_empty()) {
-        fields.insert(end.to_owned(), text(time_text(lasts)));
-    }
-    Some(fields)
+    let fields = action.with("at", fault.when.time()?.since(Instant::ZERO)).with("bounded", true);
+    Some(match duration_key(&fields) {
+        Some(key) => fields.with_some(key, fault.lasts),
+        None => fields,
+    })
 }
 
 /// Returns the keys that restrict a network fault to one kind of message.
-fn message_keys(only: MessageSpec) -> Table {
-    let api = APIS_BY_WORD.iter().filter(|(_, api)| *api == only.api).map(|(word, _)| ("api".to_owned(), text(*word)));
-    api.chain(only.is_response.then(|| ("responses".to_owned(), Value::Boolean(true)))).collect()
+fn message_keys(only: MessageSpec) -> Document {
+    let api = APIS_BY_WORD.iter().rfind(|(_, api)| *api == only.api).map(|(word, _)| *word);
+    Document::default().with_some("api", api).with_some("responses", only.is_response.then_some(true))
 }

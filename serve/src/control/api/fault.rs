@@ -1,6 +1,7 @@
 //! Converts a fault from JSON to the scenario format.
 
 use serde_json::{Map, Value};
+use tribunal::scenario::fault_kinds::is_timing_key;
 use tribunal::scenario::{Document, Literal};
 
 use crate::control::{ControlError, ControlErrorKind};
@@ -12,7 +13,7 @@ const ENTRIES_MAX: usize = 200;
 pub(super) fn document(keys: &Map<String, Value>) -> Result<Document, ControlError> {
     check_size(keys.len())?;
     // Messages quote the fault, and they read best with the action first.
-    let (timing, action): (Vec<_>, Vec<_>) = keys.iter().partition(|(key, _)| key.ends_with("after") || *key == "heal");
+    let (timing, action): (Vec<_>, Vec<_>) = keys.iter().partition(|(key, _)| is_timing_key(key));
     let mut present = action.into_iter().chain(timing).filter(|(_, value)| !value.is_null());
     present.try_fold(Document::default(), |all, (key, value)| Ok(all.with(key, literal(value)?)))
 }

@@ -6,6 +6,7 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 use tribunal::config::nearest;
+use tribunal::scenario::fault_kinds::{FaultKind, is_timing_key};
 use tribunal::scenario::{Scenario, ScenarioError};
 
 use super::exercise::Exercise;
@@ -18,9 +19,6 @@ const FAULTS_MAX: usize = 40;
 /// The maximum length of a `because` explanation, in characters. The limit keeps explanations short, because a teacher has to read
 /// all of them.
 const REASON_MAX: usize = 500;
-
-/// The keys that specify when a fault starts and ends, as in a scenario's `[[faults]]` table.
-const TIMES: &[&str] = &["at", "after", "delay-after", "restart-after", "resume-after", "heal-after", "heal"];
 
 /// The fault targets that can match more than one process.
 const CROWDS: &[&str] = &["followers(", "controllers", "voters-but-leader", "members(", "rack(", "region("];
@@ -292,7 +290,7 @@ fn faults(
             return Err(source.mistake(&fault.span(), "a fault must be a table", help));
         };
         let mut parts = Vec::new();
-        if table.iter().all(|(key, _)| TIMES.contains(&key.get_ref().as_ref())) {
+        if table.iter().all(|(key, _)| is_timing_key(key.get_ref())) {
             return Err(source.mistake(&fault.span(), "this fault has no action", format!("add {kinds}")));
         }
         for entry in entries(table) {
@@ -307,18 +305,18 @@ fn faults(
 
 /// Checks that a fault is of an allowed kind and targets one process. Otherwise, a single fault could stop the whole cluster.
 fn check_fault(source: StudentText<'_>, exercise: &Exercise, kinds: &str, entry: &WrittenKey<'_>) -> Result<(), ScenarioError> {
-    if TIMES.contains(&entry.key) {
+    if is_timing_key(entry.key) {
         return Ok(());
     }
     if !exercise.may.faults.iter().any(|kind| kind == entry.key) {
         let help = format!("use {kinds}, with a time such as `at = \"1.2s\"`");
         return Err(source.mistake(&entry.key_span, format!("this exercise does not allow `{}` faults", entry.key), help));
     }
-    // A `cut` partitions the network into two sides, so its target is always a list.
+    // The list in a link fault such as `cut` names the two sides of one link.
     let is_crowd = |text: &str| CROWDS.iter().any(|role| text.trim().starts_with(role));
     let is_one = match entry.value {
         DeValue::String(target) => !is_crowd(target),
-        DeValue::Array(_) => entry.key == "cut",
+        DeValue::Array(_) => FaultKind::from_key(entry.key).is_some_and(FaultKind::is_link),
         _ => true,
     };
     if is_one {

@@ -8,6 +8,7 @@ use toml::{Table, Value, toml};
 use tribunal::error::ErrorCode;
 use tribunal::event::is_internal;
 use tribunal::ids::{BrokerId, ProcessId, TopicPartition};
+use tribunal::scenario::fault_kinds::FaultKind;
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::view::ProcessState;
 
@@ -125,8 +126,9 @@ impl Editor<'_> {
         let faults = self.now.endless_faults(self.find(name)?.process, is_pause);
         for (index, began) in &faults {
             let Some(fault) = self.plan.tables_mut("faults").nth(*index) else { continue };
+            let Some(key) = fault.keys().find_map(|key| FaultKind::from_key(key)?.ending.key()) else { continue };
             fault.remove("heal");
-            fault.insert(if is_pause { "resume-after" } else { "heal-after" }.to_owned(), time(Instant(self.at.since(*began).0)));
+            fault.insert(key.to_owned(), time(Instant(self.at.since(*began).0)));
         }
         if faults.is_empty() {
             Err("The scenario has scripted this fault, so only the scenario can end it.".to_owned())

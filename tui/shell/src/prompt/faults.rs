@@ -9,6 +9,7 @@ use std::fmt;
 use tribunal::error::ErrorCode;
 use tribunal::ids::{BrokerId, ProcessId};
 use tribunal::live::{Live, Struck};
+use tribunal::scenario::fault_kinds::{Ending, FaultKind};
 use tribunal::scenario::{AnswerSpec, Document, Literal};
 use tribunal::time::Duration;
 
@@ -178,7 +179,7 @@ pub(super) fn pause(options: &mut Options) -> Result<LineAction, CommandError> {
     let targets = targets("pause", options)?;
     let (fault, description) = (Document::of("pause", list(&targets)), format!("pause {}", targets.join(", ")));
     let sides = vec![Side { targets, processes: Vec::new() }];
-    lasting(fault, ActiveFault { number: 0, sides, description, ended_by: "resume" })
+    lasting(fault, sides, description)
 }
 
 pub(super) fn resume(options: &mut Options) -> Result<LineAction, CommandError> {
@@ -199,7 +200,7 @@ pub(super) fn cut(options: &mut Options) -> Result<LineAction, CommandError> {
     let fault = Document::of("cut", vec![side(&a), side(&b)]).with_some("one-way", one_way.then_some(true));
     let fault = fault.with_some("flap-every", every.map(in_one_unit));
     let description = format!("cut {a} {arrow} {b}{often}");
-    lasting(fault, ActiveFault { number: 0, sides: vec![Side::new(&a), Side::new(&b)], description, ended_by: "heal" })
+    lasting(fault, vec![Side::new(&a), Side::new(&b)], description)
 }
 
 pub(super) fn loss(options: &mut Options) -> Result<LineAction, CommandError> {
@@ -212,7 +213,7 @@ pub(super) fn loss(options: &mut Options) -> Result<LineAction, CommandError> {
     };
     let fault = Document::of("loss", link(&from, &to).with("percent", number));
     let description = format!("loss {from} -> {to} {percent}%");
-    lasting(fault, ActiveFault { number: 0, sides: vec![Side::new(&from), Side::new(&to)], description, ended_by: "heal" })
+    lasting(fault, vec![Side::new(&from), Side::new(&to)], description)
 }
 
 pub(super) fn delay(options: &mut Options) -> Result<LineAction, CommandError> {
@@ -224,7 +225,7 @@ pub(super) fn delay(options: &mut Options) -> Result<LineAction, CommandError> {
     let (from, to) = (server_names(from), server_names(to));
     let fault = Document::of("delay", link(&from, &to).with("by", in_one_unit(by)).with_some("up-to", most.map(in_one_unit)));
     let description = format!("delay {from} -> {to} {by}{}", most.map_or_else(String::new, |most| format!(" to {most}")));
-    lasting(fault, ActiveFault { number: 0, sides: vec![Side::new(&from), Side::new(&to)], description, ended_by: "heal" })
+    lasting(fault, vec![Side::new(&from), Side::new(&to)], description)
 }
 
 pub(super) fn answer(options: &mut Options) -> Result<LineAction, CommandError> {
@@ -232,7 +233,7 @@ pub(super) fn answer(options: &mut Options) -> Result<LineAction, CommandError> 
     let spec = AnswerSpec::read(text).map_err(CommandError::invalid)?;
     let (fault, description) = (Document::of("response", text), format!("response {text}"));
     if spec.times.is_none() {
-        return lasting(fault, ActiveFault { number: 0, sides: Vec::new(), description, ended_by: "heal" });
+        return lasting(fault, Vec::new(), description);
     }
     LineAction::run(move |cluster| {
         start(&mut cluster.live, fault, None)?;
@@ -260,7 +261,7 @@ pub(super) fn drift(options: &mut Options) -> Result<LineAction, CommandError> {
     })?;
     let fault = Document::of("clock-drift", Document::of("process", &process).with("ppm", ppm));
     let description = format!("drift {process} {ppm} ppm");
-    lasting(fault, ActiveFault { number: 0, sides: vec![Side::new(&process)], description, ended_by: "heal" })
+    lasting(fault, vec![Side::new(&process)], description)
 }
 
 pub(super) fn heal(options: &mut Options) -> Result<LineAction, CommandError> {
@@ -294,15 +295,16 @@ pub(super) fn server_names(text: &str) -> String {
 }
 
 /// Starts a fault that stays active until a command ends it. The cluster assigns a number that identifies the fault.
-fn lasting(fault: Document, active: ActiveFault) -> Result<LineAction, CommandError> {
+fn lasting(fault: Document, sides: Vec<Side>, description: String) -> Result<LineAction, CommandError> {
+    let ending = FaultKind::from_document(&fault).expect("the command is in the table of faults").ending;
+    let active = ActiveFault { number: 0, sides, description, ended_by: ending.verb() };
     LineAction::run(move |cluster| {
-        let duration_key = if active.ended_by == "resume" { "resume-after" } else { "heal-after" };
         let live = &mut cluster.live;
         let mut targets = active.sides.iter().flat_map(|side| &side.targets);
-        if active.ended_by == "resume" && targets.all(|name| live.is_named_up(name) == Some(false)) {
+        if ending == Ending::Resume && targets.all(|name| live.is_named_up(name) == Some(false)) {
             return Err(CommandError::invalid("cannot pause a process that is down"));
         }
-        let struck = start(live, fault, Some(duration_key))?;
+        let struck = start(live, fault, ending.key())?;
         let active = active.struck(live, &struck);
         let text = format!("{}  {active}, until `{}`", live.now(), active.ended_by);
         cluster.faults.push(active);

@@ -1,21 +1,30 @@
 //! Routes each shell command to the cluster or clusters that it affects, and rewrites the command for each recipient.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
+use tribunal::scenario::Document;
+use tribunal::scenario::fault_kinds::{FaultKind, TargetSyntax};
 use tribunal_console::files::quoted;
 
 use crate::prompt::split_words;
 
 use crate::pair::file_of;
 
-/// The commands whose arguments are all processes.
-const OF_PROCESSES: [&str; 6] = ["crash", "power-off", "restart", "stop", "pause", "resume"];
-/// The shell commands whose arguments are the two ends of a network link.
-const OF_LINKS: [&str; 4] = ["cut", "loss", "delay", "heal"];
-/// The commands whose first argument is a process.
-const OF_CLOCKS: [&str; 2] = ["skew", "drift"];
 /// The commands that have the same effect in either cluster.
 const OF_NEITHER: [&str; 5] = ["wait", "step", "help", "quit", "exit"];
+
+/// Returns the kind of fault that takes the same targets as a shell command.
+fn fault_kind(command: &str) -> Option<FaultKind> {
+    FaultKind::from_key(match command {
+        "stop" => "shutdown",
+        "resume" => "pause",
+        "heal" => "cut",
+        "skew" => "clock-jump",
+        "drift" => "clock-drift",
+        key => key,
+    })
+}
 
 #[derive(Clone, Debug)]
 pub struct Router {
@@ -43,6 +52,8 @@ impl Router {
         let words = split_words(line).unwrap_or_default();
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         let to_both = || Ok(Route::Each(vec![(0, line.to_owned()), (1, line.to_owned())]));
+        let kind = words.first().copied().and_then(fault_kind);
+        let (syntax, is_link) = (kind.map(|kind| kind.targets), kind.is_some_and(FaultKind::is_link));
         match words[..] {
             [] => Ok(Route::One(0, line.to_owned())),
             [command, ..] if OF_NEITHER.contains(&command) => Ok(Route::One(0, line.to_owned())),
@@ -51,13 +62,11 @@ impl Router {
                 let line = |name: &String| format!("save {}", quoted(&file_of(Path::new(file), name).to_string_lossy()));
                 Ok(Route::Each(self.names.iter().map(line).enumerate().collect()))
             }
-            [command, ref targets @ ..] if OF_PROCESSES.contains(&command) && !targets.is_empty() => {
+            [command, ref targets @ ..] if syntax == Some(TargetSyntax::Value) && !targets.is_empty() => {
                 self.processes(command, targets)
             }
-            [command, one, other, ..] if OF_LINKS.contains(&command) && self.index_of(one).and(self.index_of(other)).is_some() => {
-                to_both()
-            }
-            [command, ..] if OF_LINKS.contains(&command) || OF_CLOCKS.contains(&command) => self.within_one(line, &words),
+            [_, one, other, ..] if is_link && self.index_of(one).and(self.index_of(other)).is_some() => to_both(),
+            _ if is_link || matches!(syntax, Some(TargetSyntax::Field(_))) => self.within_one(line, &words),
             _ => self.by_address(&words).map(|index| Route::One(index, line.to_owned())).ok_or_else(|| self.which(line)),
         }
     }
@@ -65,15 +74,18 @@ impl Router {
     /// Routes a fault that is given as the keys of a `[[faults]]` table.
     pub fn route_fault(&self, keys: &str) -> Result<Vec<(usize, String)>, String> {
         let [west, east] = &self.names;
-        let has = |text: String| ['"', '\''].iter().any(|quote| keys.contains(&text.replace('"', &quote.to_string())));
-        let named = |form: fn(&str) -> String| -> Vec<usize> { (0..2).filter(|index| has(form(self.name(*index)))).collect() };
-        let table: toml::Table = keys.parse().map_err(|error: toml::de::Error| format!("invalid TOML: {}", error.message()))?;
-        let is_link = ["cut", "loss", "delay", "duplicate"].iter().any(|key| table.contains_key(*key));
-        match (&named(|name| format!("\"{name}/"))[..], &named(|name| format!("\"{name}\""))[..]) {
-            ([index], _) | ([], [index]) => {
-                let name = self.name(*index);
-                Ok(vec![(*index, keys.replace(&format!("\"{name}/"), "\"").replace(&format!("'{name}/"), "'"))])
-            }
+        let mut fault = Document::parse(keys, "fault").map_err(|error| error.message)?;
+        let is_link = FaultKind::from_document(&fault).is_some_and(FaultKind::is_link);
+        // Any string can name the cluster, because some faults have no targets, as in `response = "west/Produce=drop"`.
+        let (mut prefixes, mut clusters) = (BTreeSet::new(), BTreeSet::new());
+        fault.change_strings(|_, text| {
+            clusters.extend(self.index_of(text));
+            let (index, rest) = self.split(text)?;
+            prefixes.insert(index);
+            Some(rest.to_owned())
+        });
+        match (&Vec::from_iter(prefixes)[..], &Vec::from_iter(clusters)[..]) {
+            ([index], _) | ([], [index]) => Ok(vec![(*index, fault.text().to_owned())]),
             ([], [_, _]) if is_link => Ok(vec![(0, keys.to_owned()), (1, keys.to_owned())]),
             _ => Err(format!(
                 "a fault must target one cluster or the link between the clusters, as in crash = \"{west}/b1\" or cut = \
@@ -223,7 +235,7 @@ mod tests {
     #[test]
     fn a_fault_goes_to_its_cluster_and_one_of_the_line_to_both() {
         let router = router();
-        assert_eq!(router.route_fault("crash = 'east/b1'"), Ok(vec![(1, "crash = 'b1'".to_owned())]));
+        assert_eq!(router.route_fault("crash = 'east/b1'"), Ok(vec![(1, "crash = \"b1\"".to_owned())]));
         assert_eq!(router.route_fault("cut = [\"west\", \"east\"]").map(|each| each.len()), Ok(2));
         assert!(router.route_fault("crash = \"b1\"").is_err() && router.route_fault("crash = [\"west\", \"east\"]").is_err());
     }

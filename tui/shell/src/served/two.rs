@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use crate::prompt::{AfterLine, Completer, LineReply, PromptSession};
+use tribunal::scenario::fault_kinds::FaultKind;
 use tribunal_console::problem::Problem;
 use tribunal_serve::control::ControlErrorKind;
 use tribunal_serve::control::api::{ApiRequest, ApiResult};
@@ -113,7 +114,7 @@ impl<S: Hosted> Console for TwoClusters<S> {
                 reply
             }
             Ok(Route::Each(lines)) => {
-                let is_of_line = lines.len() == 2 && ["cut", "loss", "delay"].contains(&command);
+                let is_of_line = lines.len() == 2 && FaultKind::from_key(command).is_some_and(FaultKind::is_link);
                 let mut reply = self.tell_each(lines, PromptSession::execute, command == "heal");
                 if is_of_line && !reply.is_error && !self.cluster(0).is_line_crossed() {
                     reply.text += &self.note_of_line();
