@@ -157,21 +157,18 @@
 //! list the role transitions, run `grep -rn "fn become_" src`. To list the deliberate differences from Kafka, run
 //! `grep -rn "Kafka differs:" src`.
 
-pub mod book;
-mod compat;
-pub mod encoding;
-#[doc(hidden)]
-pub mod escape;
-pub mod guide;
-pub mod history;
-pub mod live;
-pub mod scenario;
 #[cfg(feature = "service")]
 pub mod service;
-pub mod sim;
 #[cfg(feature = "testing")]
 pub mod testing;
-pub mod trial;
+
+/// The book's pages, pictures and example files.
+pub mod book {
+    #[doc(inline)]
+    pub use tribunal_book::*;
+    pub use tribunal_core::KAFKA_SOURCES as SOURCES;
+    pub use tribunal_core::scenario::BOOK_FILES as FILES;
+}
 
 /// Runs your own async service inside the simulated cluster (feature `service`).
 ///
@@ -187,39 +184,8 @@ pub mod service {}
 #[cfg(all(doc, not(feature = "testing")))]
 pub mod testing {}
 
-#[doc(inline)]
-pub use tribunal_checks::{check, marks, trace};
-#[doc(inline)]
-pub use tribunal_kafka::{broker, client, controller, coordinator, log, node, raft, replica};
-#[doc(inline)]
-pub use tribunal_model::{choice, config, context, error, event, files, ids, pattern, protocol, record, security, time};
-
-#[doc(inline)]
-pub use check::{CLAIMS, CheckResult, Claim, CustomCheck, RunState, Status};
-#[doc(inline)]
-pub use event::{
-    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, NetworkFact, RaftFact, ReplicaFact, WorldFact,
-};
-#[doc(inline)]
-pub use ids::{BrokerId, Offset, ProcessId, Step, TopicPartition};
-#[doc(inline)]
-pub use scenario::{ConsumerBuilder, FaultBuilder, ProducerBuilder, Scenario, ScenarioBuilder, ScenarioError, TopicBuilder};
 #[cfg(feature = "service")]
 #[doc(inline)]
 pub use service::service;
 #[doc(inline)]
-pub use time::{Duration, Instant};
-#[doc(inline)]
-pub use trace::{Names, Trace};
-#[doc(inline)]
-pub use trial::batch::{Batch, Failure, FailureKind, run_seeds};
-#[doc(inline)]
-pub use trial::explore::Plan;
-#[doc(inline)]
-pub use trial::verdict::{FailureReason, Verdict, VerdictStatus};
-#[doc(inline)]
-pub use trial::{Outcome, Trial, run};
-#[allow(deprecated, reason = "the deprecated names are still exported")]
-pub use trial::{batch::run_seeds_with, run_with};
-#[doc(hidden)]
-pub use {check::OwnCheck, scenario::Mistake};
+pub use tribunal_core::*;

@@ -1,12 +1,12 @@
 //! The scenarios that are built into the program, so that `tribunal run 06-lost-ack` works in any directory.
 
 use super::error::ScenarioError;
-use crate::event::RunFacts;
-use crate::scenario::format::canonical::run_text;
-use crate::scenario::parts::model::Scenario;
+use crate::format::canonical::run_text;
+use crate::parts::model::Scenario;
+use tribunal_model::event::RunFacts;
 
 // The build script generates these lists from the subdirectories of `scenarios`.
-include!(concat!(env!("OUT_DIR"), "/stories.rs"));
+include!(concat!(env!("OUT_DIR"), "/scenarios.rs"));
 
 /// Returns the name and the text of each built-in scenario, excluding `scenarios/museum` and `scenarios/found`.
 pub fn stories() -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -96,8 +96,8 @@ mod tests {
 
     #[test]
     fn every_scenario_of_the_book_is_found_by_its_path() {
-        for entry in std::fs::read_dir("book/scenarios").expect("a folder of ours") {
-            let path = entry.expect("a file").path().display().to_string();
+        for entry in std::fs::read_dir("../../book/scenarios").expect("a folder of ours") {
+            let path = format!("book/scenarios/{}", entry.expect("a file").file_name().display());
             // The directory also holds a history, an input for an admin tool and the files for `tribunal import`.
             let is_other = [".edn", ".json", ".properties", ".txt"].iter().any(|extension| path.ends_with(extension));
             assert!(embedded(&path).is_some() || is_other, "{path} is not built in");

@@ -6,8 +6,8 @@
 use toml::Spanned;
 use toml::de::DeValue;
 
-use crate::scenario::format::fault_tables::FAULT;
-use crate::scenario::{AnswerSpec, Document};
+use crate::format::fault_tables::FAULT;
+use crate::{AnswerSpec, Document};
 
 macro_rules! fault_kinds {
     ($($key:literal, $syntax:ident $(($field:literal))?, $allowed:ident, $client_ids:ident, $ending:ident, $bounds:ident;)+) => {
@@ -63,7 +63,7 @@ pub struct FaultKind {
     /// The key of the action in a `[[faults]]` table.
     pub key: &'static str,
     pub targets: TargetSyntax,
-    pub(in crate::scenario) allowed: AllowedTargets,
+    pub(crate) allowed: AllowedTargets,
     pub client_ids: ClientIds,
     pub ending: Ending,
     pub bounds: Bounds,
@@ -87,7 +87,7 @@ pub enum TargetSyntax {
 
 /// The kinds of target that an action accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::scenario) enum AllowedTargets {
+pub(crate) enum AllowedTargets {
     /// Accepts exactly one process of any kind.
     One,
     /// Accepts only servers, because clients have no disks.
@@ -188,7 +188,7 @@ impl FaultKind {
     }
 
     /// Returns the ending of one fault. With `idle-timeout`, a fault keeps forgetting connections until it is healed.
-    pub(in crate::scenario) fn effective_ending(self, has_idle_timeout: bool) -> Ending {
+    pub(crate) fn effective_ending(self, has_idle_timeout: bool) -> Ending {
         if has_idle_timeout { Ending::Heal } else { self.ending }
     }
 }
@@ -199,7 +199,7 @@ pub fn is_timing_key(key: &str) -> bool {
 }
 
 /// Returns whether the targets under `key` are the ends of a network link.
-pub(in crate::scenario) fn is_link_end(key: &str) -> bool {
+pub(crate) fn is_link_end(key: &str) -> bool {
     LINK_KEYS.contains(&key) || FaultKind::from_key(key).is_some_and(FaultKind::is_link)
 }
 

@@ -12,13 +12,13 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeArray, DeInteger, DeString, DeTable, DeValue};
 
-use crate::scenario::error::{Read, ScenarioError, SourceText};
-use crate::scenario::format::canonical::normalized;
-use crate::scenario::format::document::{descendants, parse, syntax};
-use crate::scenario::parts::model::Scenario;
-use crate::scenario::reader::amount::time_text;
-use crate::scenario::reader::read::read_document;
-use crate::time::Duration;
+use crate::error::{Read, ScenarioError, SourceText};
+use crate::format::canonical::normalized;
+use crate::format::document::{descendants, parse, syntax};
+use crate::parts::model::Scenario;
+use crate::reader::amount::time_text;
+use crate::reader::read::read_document;
+use tribunal_model::time::Duration;
 
 /// A TOML table whose keys keep their order, such as a scenario or one of its faults.
 ///
@@ -67,12 +67,14 @@ impl Document {
     }
 
     /// Prints a table in the layout of the `toml` crate, and locates its values in the result.
-    pub(crate) fn from_table(table: &toml::Table) -> Read<Self> {
+    #[doc(hidden)]
+    pub fn from_table(table: &toml::Table) -> Read<Self> {
         Self::parse(&table.to_string(), "scenario").map_err(ScenarioError::in_generated_text)
     }
 
     /// Returns the plain TOML values, or `None` if an integer does not fit in an `i64`.
-    pub(crate) fn to_table(&self) -> Option<toml::Table> {
+    #[doc(hidden)]
+    pub fn to_table(&self) -> Option<toml::Table> {
         self.text.parse().ok()
     }
 
@@ -94,7 +96,8 @@ impl Document {
     }
 
     /// Sets `config` to Kafka configuration keys, unless there are none. If a key is repeated, its last value wins.
-    pub(crate) fn with_config(self, pairs: &[(String, String)]) -> Self {
+    #[doc(hidden)]
+    pub fn with_config(self, pairs: &[(String, String)]) -> Self {
         let config = pairs.iter().fold(Self::default(), |all, (key, value)| all.with_spelling(key, &quoted(key), value.into()));
         self.with_some("config", (!pairs.is_empty()).then_some(config))
     }
@@ -114,7 +117,8 @@ impl Document {
 
     /// Appends another document. The caller must ensure that the two documents have no top-level key in common, and that only
     /// table headers follow a table header.
-    pub(crate) fn and(mut self, other: Self) -> Self {
+    #[doc(hidden)]
+    pub fn and(mut self, other: Self) -> Self {
         self.end_line();
         self.root.extend(Splice::shift(self.text.len()).table(other.root));
         self.text += &other.text;
@@ -129,7 +133,8 @@ impl Document {
     }
 
     /// Appends a table to a list such as `[[faults]]`.
-    pub(crate) fn push(&mut self, list: &str, table: Self) {
+    #[doc(hidden)]
+    pub fn push(&mut self, list: &str, table: Self) {
         if let Some(old) = self.inline_list(list) {
             let items = old.get_ref().as_array().into_iter().flatten().map(|item| Literal::written(&self.text, item));
             let items: Vec<Literal> = items.chain([table.into()]).collect();
@@ -199,12 +204,14 @@ impl Document {
     }
 
     /// Returns a list that is written as `key = [ … ]` rather than with table headers.
-    pub(crate) fn inline_list(&self, key: &str) -> Option<&Spanned<DeValue<'static>>> {
+    #[doc(hidden)]
+    pub fn inline_list(&self, key: &str) -> Option<&Spanned<DeValue<'static>>> {
         self.root.get(key).filter(|value| value.get_ref().is_array() && !self.is_header(value))
     }
 
     /// Returns whether a top-level key is written as a table header.
-    pub(crate) fn has_header(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_header(&self) -> bool {
         self.root.values().any(|value| self.is_header(value))
     }
 
@@ -243,7 +250,8 @@ impl Document {
     }
 
     /// Reads a document that a program generated. An error quotes the offending key instead of giving a line number.
-    pub(crate) fn read_generated(&self, file: &str) -> Read<Scenario> {
+    #[doc(hidden)]
+    pub fn read_generated(&self, file: &str) -> Read<Scenario> {
         read_document(self, file, &[]).map_err(ScenarioError::in_generated_text)
     }
 }
@@ -256,12 +264,14 @@ impl Literal {
     }
 
     /// Returns a number with the given notation.
-    pub(crate) fn number(digits: impl fmt::Display) -> Self {
+    #[doc(hidden)]
+    pub fn number(digits: impl fmt::Display) -> Self {
         Self::parse(&digits.to_string(), "number").expect("Rust's integers are valid in TOML")
     }
 
     /// Returns a list that has one element on each line.
-    pub(crate) fn lines(items: Vec<Self>) -> Self {
+    #[doc(hidden)]
+    pub fn lines(items: Vec<Self>) -> Self {
         Self::list(items, ["[\n    ", ",\n    ", ",\n]"])
     }
 

@@ -17,7 +17,8 @@ thread_local! {
 static HOOK: Once = Once::new();
 
 /// Runs one step of a state machine. If the step panics, returns the panic message with its file and line as an error.
-pub(crate) fn guarded(step: impl FnOnce()) -> Result<(), String> {
+#[doc(hidden)]
+pub fn guarded(step: impl FnOnce()) -> Result<(), String> {
     HOOK.call_once(|| {
         // Only a panic hook can see the location of a panic. The hook is global, so panics outside a step are forwarded to the
         // previous hook.

@@ -7,7 +7,7 @@
 //! Invariant: clock readings are exact integers. Readings are rounded down, and deadlines are rounded up when converted to true
 //! time. A deadline therefore never fires early according to the local clock.
 
-use crate::time::{Instant, Timestamp};
+use tribunal_model::time::{Instant, Timestamp};
 
 const MILLION: i128 = 1_000_000;
 

@@ -41,14 +41,14 @@ pub type Place = RuleScope;
 
 pub use power::{Loss, PowerLuck};
 
-use crate::context::{Disk, DiskView};
-use crate::error::StorageError;
-use crate::event::{DiskFault, FaultIndex};
-use crate::files::{FileName, FilePath, Folder};
-use crate::time::{Duration, Timestamp};
 use entries::{DirectoryChange, DirectoryEntries};
 use faults::{CallFault, DiskCall, DiskRules};
 use file::DiskFile;
+use tribunal_model::context::{Disk, DiskView};
+use tribunal_model::error::StorageError;
+use tribunal_model::event::{DiskFault, FaultIndex};
+use tribunal_model::files::{FileName, FilePath, Folder};
+use tribunal_model::time::{Duration, Timestamp};
 
 /// A server's simulated disk. Clones share each directory until one of the clones modifies it.
 #[derive(Clone, Debug, Default)]
@@ -119,7 +119,8 @@ impl SimDisk {
     }
 
     /// Limits the capacity until the rules of the fault `id` are removed. A write that exceeds the capacity is reported as faulted.
-    pub(crate) fn limit_capacity(&mut self, id: FaultIndex, bytes: u64) {
+    #[doc(hidden)]
+    pub fn limit_capacity(&mut self, id: FaultIndex, bytes: u64) {
         self.limits.push((bytes, id));
     }
 

@@ -1,9 +1,9 @@
 //! The message latency between processes, which depends on their racks and regions.
 
 use super::process::ProcessIndex;
-use crate::choice::Odds;
-use crate::ids::ProcessId;
-use crate::scenario::Scenario;
+use tribunal_model::choice::Odds;
+use tribunal_model::ids::ProcessId;
+use tribunal_scenario::Scenario;
 
 #[derive(Debug)]
 pub(super) struct Latencies {

@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use crate::time::Duration;
+use tribunal_model::time::Duration;
 
 /// A deprecated alias for [`Impact`].
 #[doc(hidden)]

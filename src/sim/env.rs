@@ -12,10 +12,10 @@ use super::process::ProcessIndex;
 use super::queue::EventQueue;
 use super::roles::Roles;
 use super::setup::Setup;
-use crate::choice::Choices;
-use crate::event::{Fact, FaultFact, FaultIndex};
-use crate::ids::{ProcessId, Step};
-use crate::time::{Instant, Trail};
+use tribunal_model::choice::Choices;
+use tribunal_model::event::{Fact, FaultFact, FaultIndex};
+use tribunal_model::ids::{ProcessId, Step};
+use tribunal_model::time::{Instant, Trail};
 
 #[derive(Clone, Debug)]
 pub(super) struct SimEnv {

@@ -3,10 +3,10 @@
 use std::panic::Location;
 
 use super::world::LocatedEvent;
-use crate::context::{Effect, Outbox};
-use crate::event::{Event, Fact, Purpose};
-use crate::ids::{ProcessId, Step};
-use crate::time::{Instant, Trail};
+use tribunal_model::context::{Effect, Outbox};
+use tribunal_model::event::{Event, Fact, Purpose};
+use tribunal_model::ids::{ProcessId, Step};
+use tribunal_model::time::{Instant, Trail};
 
 #[derive(Clone, Debug)]
 pub(super) struct EventLog {

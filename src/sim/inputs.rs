@@ -8,12 +8,12 @@
 use std::sync::Arc;
 
 use super::queue::EventQueue;
-use crate::event::canonical::tagged_union;
-use crate::event::{ConnectionNumber, Fact, FaultIndex};
-use crate::ids::{CorrelationId, ProcessId};
-use crate::protocol::Request;
-use crate::security::{Identity, Login};
-use crate::time::Instant;
+use tribunal_model::event::canonical::tagged_union;
+use tribunal_model::event::{ConnectionNumber, Fact, FaultIndex};
+use tribunal_model::ids::{CorrelationId, ProcessId};
+use tribunal_model::protocol::Request;
+use tribunal_model::security::{Identity, Login};
+use tribunal_model::time::Instant;
 
 /// A recorded call to a [`World`](super::world::World) method.
 #[derive(Clone, Debug, PartialEq)]

@@ -15,13 +15,13 @@ use super::process::{PendingInput, Process, Slot, worse};
 use super::queue::Timer;
 use super::startup::InitialLogs;
 use super::transport::{Flight, Unfinished};
-use crate::choice::{ChoiceKind, Choices, Odds, Subject};
-use crate::context::Effect;
-use crate::event::canonical::Field;
-use crate::event::{CrashKind, FaultIndex, WorldFact};
-use crate::files::{FilePath, Folder};
-use crate::ids::ProcessId;
-use crate::time::{Duration, Instant, Trail};
+use tribunal_model::choice::{ChoiceKind, Choices, Odds, Subject};
+use tribunal_model::context::Effect;
+use tribunal_model::event::canonical::Field;
+use tribunal_model::event::{CrashKind, FaultIndex, WorldFact};
+use tribunal_model::files::{FilePath, Folder};
+use tribunal_model::ids::ProcessId;
+use tribunal_model::time::{Duration, Instant, Trail};
 
 /// The simulated time that a process takes to handle one input, excluding disk latency.
 pub(super) const TURN_TIME: Duration = Duration(5);

@@ -12,10 +12,10 @@ use tribunal_model::sorted::SortedMap;
 
 use super::env::SimEnv;
 use super::transport::{Flight, Transport};
-use crate::context::{Message, ServiceReply};
-use crate::event::ConnectionNumber;
-use crate::ids::ProcessId;
-use crate::time::Duration;
+use tribunal_model::context::{Message, ServiceReply};
+use tribunal_model::event::ConnectionNumber;
+use tribunal_model::ids::ProcessId;
+use tribunal_model::time::Duration;
 
 /// A response or connection reset that has arrived for an external client.
 pub type Arrival = (ConnectionNumber, Message);

@@ -10,18 +10,18 @@ use std::sync::Arc;
 use super::clock::Clock;
 use super::disk::SimDisk;
 use super::transport::Flight;
-use crate::client::admin::{Admin, AdminSetup};
-use crate::client::consumer::{Consumer, ConsumerSetup};
-use crate::client::producer::{Producer, ProducerSetup};
-use crate::client::service::{Service, ServiceSetup};
-use crate::client::share::ShareConsumer;
-use crate::config::Release;
-use crate::context::{Command, Context, Effect, Input, Machine};
-use crate::event::{CrashKind, FaultIndex, GroupId, MemberId};
-use crate::ids::{Incarnation, ProcessId, Step};
-use crate::node::{Node, NodeSetup};
-use crate::scenario::Functions;
-use crate::time::Instant;
+use tribunal_kafka::client::admin::{Admin, AdminSetup};
+use tribunal_kafka::client::consumer::{Consumer, ConsumerSetup};
+use tribunal_kafka::client::producer::{Producer, ProducerSetup};
+use tribunal_kafka::client::service::{Service, ServiceSetup};
+use tribunal_kafka::client::share::ShareConsumer;
+use tribunal_kafka::node::{Node, NodeSetup};
+use tribunal_model::config::Release;
+use tribunal_model::context::{Command, Context, Effect, Input, Machine};
+use tribunal_model::event::{CrashKind, FaultIndex, GroupId, MemberId};
+use tribunal_model::ids::{Incarnation, ProcessId, Step};
+use tribunal_model::time::Instant;
+use tribunal_scenario::Functions;
 
 /// The index of a process in the simulation. Brokers come first, followed by controllers and then clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

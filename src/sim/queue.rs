@@ -19,9 +19,9 @@ use tribunal_model::sorted::SortedSet;
 use super::faults::FaultTask;
 use super::process::ProcessIndex;
 use super::transport::Flight;
-use crate::choice::{ChoiceKind, Choices, Odds, Subject};
-use crate::ids::ProcessId;
-use crate::time::Instant;
+use tribunal_model::choice::{ChoiceKind, Choices, Odds, Subject};
+use tribunal_model::ids::ProcessId;
+use tribunal_model::time::Instant;
 
 /// The timers of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -8,8 +8,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
-use crate::event::{GroupId, OFFSETS_TOPIC, PartitionFacts, TRANSACTIONS_TOPIC, TopicFacts, VoterSetFacts, offsets_partition};
-use crate::ids::{BrokerId, BrokerSet, LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition, VoterKey};
+use tribunal_model::event::{
+    GroupId, OFFSETS_TOPIC, PartitionFacts, TRANSACTIONS_TOPIC, TopicFacts, VoterSetFacts, offsets_partition,
+};
+use tribunal_model::ids::{BrokerId, BrokerSet, LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition, VoterKey};
 
 const METADATA: &str = "__cluster_metadata";
 
@@ -196,7 +198,7 @@ impl Roles {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::DirectoryId;
+    use tribunal_model::ids::DirectoryId;
 
     fn voters(offset: u64, numbers: &[u16]) -> VoterSetFacts {
         let key = |number: &u16| VoterKey { voter: ProcessId::Controller(*number), directory: Some(DirectoryId(1)) };

@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::choice::{ChoiceKind, Choices, Odds, Subject};
-use crate::context::{Command, NewRecord};
-use crate::ids::ProcessId;
-use crate::scenario::Load;
-use crate::time::{Duration, Instant, Timestamp};
+use tribunal_model::choice::{ChoiceKind, Choices, Odds, Subject};
+use tribunal_model::context::{Command, NewRecord};
+use tribunal_model::ids::ProcessId;
+use tribunal_model::time::{Duration, Instant, Timestamp};
+use tribunal_scenario::Load;
 
 /// The immutable part of a process's schedule.
 #[derive(Clone, Debug)]
@@ -175,7 +175,7 @@ fn timestamp_at(now: Instant, shift_us: i64) -> Timestamp {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::choice::Luck;
+    use tribunal_model::choice::Luck;
 
     fn plain(until: Instant, value_bytes: u32) -> Load {
         Load { from: Instant(0), until, rate: 200, rate_ppm: 200_000_000, keys: 4, value_bytes, tombstones: 0, timestamps: None }

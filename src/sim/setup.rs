@@ -7,16 +7,16 @@ use super::clock::Clock;
 use super::distances::Latencies;
 use super::process::{Process, ProcessIndex, ProcessSetup, Slot, Slots};
 use super::script::{Script, ScriptPlan};
-use crate::choice::Pin;
-use crate::config::{BrokerConfig, GroupProtocol, ProducerConfig, TopicConfig, TransactionRules};
-use crate::context::Command;
-use crate::controller::records::MetadataRecord;
-use crate::event::{Purpose, RunFacts, VoterSetFacts};
-use crate::ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
-use crate::node::NodeSetup;
-use crate::protocol::{ConfigChange, ConfigResource, CreateTopicsRequest, IncrementalAlterConfigsRequest};
-use crate::scenario::{Chaos, ClockSpec, DiskSpec, Functions, ReleaseInstaller, Scenario, run_text};
-use crate::time::{Duration, Instant};
+use tribunal_kafka::controller::records::MetadataRecord;
+use tribunal_kafka::node::NodeSetup;
+use tribunal_model::choice::Pin;
+use tribunal_model::config::{BrokerConfig, GroupProtocol, ProducerConfig, TopicConfig, TransactionRules};
+use tribunal_model::context::Command;
+use tribunal_model::event::{Purpose, RunFacts, VoterSetFacts};
+use tribunal_model::ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
+use tribunal_model::protocol::{ConfigChange, ConfigResource, CreateTopicsRequest, IncrementalAlterConfigsRequest};
+use tribunal_model::time::{Duration, Instant};
+use tribunal_scenario::{Chaos, ClockSpec, DiskSpec, Functions, ReleaseInstaller, Scenario, run_text};
 
 /// The trace format version. The version changes whenever an older release would misread a new trace.
 pub const TRACE_FORMAT: u32 = 1;

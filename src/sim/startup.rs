@@ -18,10 +18,10 @@ use tribunal_model::sorted::{SortedMap, SortedSet};
 use super::env::SimEnv;
 use super::process::ProcessIndex;
 use super::script::Script;
-use crate::event::{PartitionFacts, TopicFacts};
-use crate::ids::{BrokerId, BrokerSet, PartitionEpoch, ProcessId, TopicId, TopicPartition};
-use crate::scenario::Scenario;
-use crate::time::{Duration, Instant};
+use tribunal_model::event::{PartitionFacts, TopicFacts};
+use tribunal_model::ids::{BrokerId, BrokerSet, PartitionEpoch, ProcessId, TopicId, TopicPartition};
+use tribunal_model::time::{Duration, Instant};
+use tribunal_scenario::Scenario;
 
 /// The interval at which a waiting process checks whether it can proceed.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(1);

@@ -36,13 +36,13 @@ use super::script::{Script, ScriptStep};
 use super::setup::Setup;
 use super::startup::{POLL_INTERVAL, Startup};
 use super::transport::Transport;
-use crate::choice::{Choices, Pin};
-use crate::context::{Context, Effect, Input, Machine, Message, Moment, Outbox};
-use crate::event::{Event, FaultIndex, WorldFact};
-use crate::ids::{BrokerId, ProcessId};
-use crate::protocol::Response;
-use crate::scenario::{FaultSpec, Scenario, When};
-use crate::time::{Duration, Instant, Trail};
+use tribunal_model::choice::{Choices, Pin};
+use tribunal_model::context::{Context, Effect, Input, Machine, Message, Moment, Outbox};
+use tribunal_model::event::{Event, FaultIndex, WorldFact};
+use tribunal_model::ids::{BrokerId, ProcessId};
+use tribunal_model::protocol::Response;
+use tribunal_model::time::{Duration, Instant, Trail};
+use tribunal_scenario::{FaultSpec, Scenario, When};
 
 /// If disk latency blocks a process for at least this long, the process keeps sending heartbeats while it is blocked. A shorter
 /// disk wait simply delays the heartbeats.

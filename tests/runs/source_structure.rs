@@ -31,10 +31,10 @@ fn layers() -> BTreeMap<&'static str, u32> {
 const EXCEPTIONS: &[(&str, &str)] = &[("config", "event"), ("record", "event"), ("protocol", "event")];
 
 /// The file that holds the deprecated re-exports of modules that have moved to higher layers.
-const MOVED: &str = "../src/compat.rs";
+const MOVED: &str = "../src/core/compat.rs";
 
 /// The only files that may use madsim, threads or the wall clock. `test_output` reads the name of the test's thread.
-const HOSTS: &[&str] = &["src/sim/host", "src/trial/explore", "src/service", "src/trial/test_output"];
+const HOSTS: &[&str] = &["src/sim/host", "src/core/trial/explore", "src/service", "src/core/trial/test_output"];
 
 #[test]
 fn a_module_imports_only_from_lower_layers() {

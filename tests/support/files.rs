@@ -8,7 +8,7 @@ pub fn files_below(folder: &Path, extension: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder).expect("the folder is there") {
         let path = entry.expect("a folder can be listed").path();
-        if path.is_dir() {
+        if path.is_dir() && !path.is_symlink() {
             found.extend(files_below(&path, extension));
         } else if path.extension().is_some_and(|is| is == extension) {
             found.push(path);

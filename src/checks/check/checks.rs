@@ -14,9 +14,9 @@ use super::list::{CheckList, RunEnd};
 use super::promises::Promises;
 use crate::check::shared::run_state::RunState;
 use crate::check::shared::state::{Listeners, SharedState};
-use crate::trace::Names;
 use tribunal_model::event::{ConnectionNumber, Event, Fact, NetworkFact};
 use tribunal_model::time::Duration;
+use tribunal_trace::Names;
 
 /// All checks of a run, together with their shared state.
 #[derive(Clone, Debug)]

@@ -4,11 +4,11 @@
 
 use super::list::RunEnd;
 use super::{CheckResult, Claim, KafkaFault, Place, Status, ViolationKind};
-use crate::trace::Names;
 use tribunal_model::event::Event;
 use tribunal_model::event::keys::one_line;
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
 use tribunal_model::time::Instant;
+use tribunal_trace::Names;
 
 /// The event that is being evaluated, together with the names of the run's topics and clients.
 #[derive(Clone, Copy)]

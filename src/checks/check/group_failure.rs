@@ -7,12 +7,12 @@
 use std::collections::BTreeSet;
 
 use super::CheckResult;
-use crate::trace::cause::why;
-use crate::trace::groups::is_replication;
 use tribunal_model::event::{
     ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupId, OFFSETS_TOPIC, WorldFact, event_at, offsets_partition,
 };
 use tribunal_model::ids::{ProcessId, Step, TopicId, TopicPartition};
+use tribunal_trace::cause::why;
+use tribunal_trace::groups::is_replication;
 
 /// A violation that concerns a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -61,8 +61,8 @@ use crate::check::replicas::single_leader_per_epoch::SingleLeaderPerEpoch;
 use crate::check::shared::ledger::Ledger;
 use crate::check::shared::liveness::Liveness;
 use crate::check::shared::state::SharedState;
-use crate::trace::Names;
 use tribunal_model::event::Fact;
+use tribunal_trace::Names;
 
 /// A check that verifies one property.
 pub(super) trait Check: Default {

@@ -4,15 +4,15 @@
 use toml::de::DeValue;
 use toml::{Spanned, Table};
 
-use crate::choice::Luck;
-use crate::scenario::error::{Read, ScenarioError, SourceText};
-use crate::scenario::format::document::{KeyItem, syntax};
-use crate::scenario::format::fault_tables::FAULT;
-use crate::scenario::parts::model::Scenario;
-use crate::scenario::reader::faults::fault;
-use crate::scenario::reader::read::read_document;
-use crate::scenario::reader::scope::NamesInScope;
-use crate::scenario::value::{Document, Literal};
+use crate::error::{Read, ScenarioError, SourceText};
+use crate::format::document::{KeyItem, syntax};
+use crate::format::fault_tables::FAULT;
+use crate::parts::model::Scenario;
+use crate::reader::faults::fault;
+use crate::reader::read::read_document;
+use crate::reader::scope::NamesInScope;
+use crate::value::{Document, Literal};
+use tribunal_model::choice::Luck;
 
 impl Scenario {
     /// Returns a copy of the scenario with one more fault. `text` contains the keys of a `[[faults]]` table on one line, such as
@@ -85,7 +85,8 @@ impl Scenario {
     }
 
     /// Returns a copy of the scenario with more entries in lists such as `[[faults]]`.
-    pub(crate) fn with_entries<'l>(&self, entries: impl IntoIterator<Item = (&'l str, Document)>) -> Read<Self> {
+    #[doc(hidden)]
+    pub fn with_entries<'l>(&self, entries: impl IntoIterator<Item = (&'l str, Document)>) -> Read<Self> {
         self.extended(entries, &self.settings)
     }
 
@@ -103,18 +104,14 @@ impl Scenario {
     }
 
     /// Returns the scenario's keys as a table. A seed that exceeds the range of `toml`'s integers is replaced.
-    pub(crate) fn table(&self) -> Option<Table> {
+    #[doc(hidden)]
+    pub fn table(&self) -> Option<Table> {
         self.text.parse().ok().or_else(|| self.with_seed(1).ok()?.text.parse().ok())
     }
 }
 
 /// Reads a document of which the user wrote only the first `written` bytes.
-pub(in crate::scenario) fn read_extended(
-    document: &Document,
-    written: usize,
-    file: &str,
-    settings: &[(String, String)],
-) -> Read<Scenario> {
+pub(crate) fn read_extended(document: &Document, written: usize, file: &str, settings: &[(String, String)]) -> Read<Scenario> {
     let is_added = |error: &ScenarioError| error.file == file && error.span.0 >= written;
     read_document(document, file, settings).map_err(|error| if is_added(&error) { error.in_generated_text() } else { error })
 }

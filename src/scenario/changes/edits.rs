@@ -3,8 +3,8 @@
 //! A run uses the fields, but settings and added faults are applied to the text, which is then read again. A field that differs
 //! from what the text defines has been edited, so it is copied to the new scenario.
 
-use crate::scenario::parts::model::Scenario;
-use crate::scenario::reader::read::read_drawn;
+use crate::parts::model::Scenario;
+use crate::reader::read::read_drawn;
 
 impl Scenario {
     /// Returns whether `text` and `settings` define exactly this scenario. If a program has edited a field, the text in a trace or
@@ -16,7 +16,8 @@ impl Scenario {
 
     /// Copies this scenario's edited fields to `new`, which was read from changed text or settings. If that change affects an
     /// edited field, the change wins, except that new faults and pinned choices are appended to the edited ones.
-    pub(crate) fn with_edits_on(&self, mut new: Self) -> Self {
+    #[doc(hidden)]
+    pub fn with_edits_on(&self, mut new: Self) -> Self {
         new.functions = self.functions;
         let Ok(read) = read_drawn(&self.text, &self.file, &self.settings) else { return new };
         // The differences in a result of `drawn` belong to one seed, and the next run derives them again.

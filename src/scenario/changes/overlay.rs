@@ -7,15 +7,15 @@ use std::borrow::Cow;
 
 use toml::de::DeValue;
 
-use crate::config::nearest;
-use crate::scenario::changes::settings::Given;
-use crate::scenario::error::{Read, ScenarioError};
-use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::format::shape::{Shape, TableSpec};
-use crate::time::Duration;
+use crate::changes::settings::Given;
+use crate::error::{Read, ScenarioError};
+use crate::format::document::{KeyItem, ReadTable};
+use crate::format::shape::{Shape, TableSpec};
+use tribunal_model::config::nearest;
+use tribunal_model::time::Duration;
 
 /// An optional table together with the settings that override its keys.
-pub(in crate::scenario) struct TableOverlay<'t, 'a> {
+pub(crate) struct TableOverlay<'t, 'a> {
     spec: &'static TableSpec,
     table: Option<&'t ReadTable<'a>>,
     /// The prefix that identifies this table's keys in `--set` options, such as `processing.`.
@@ -25,7 +25,7 @@ pub(in crate::scenario) struct TableOverlay<'t, 'a> {
 
 impl<'t, 'a> TableOverlay<'t, 'a> {
     /// Creates an overlay. Returns an error if a setting names an unknown key or a key whose value is a table.
-    pub(in crate::scenario) fn new(
+    pub(crate) fn new(
         spec: &'static TableSpec,
         table: Option<&'t ReadTable<'a>>,
         prefix: &'static str,
@@ -69,7 +69,7 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
     }
 
     /// Returns the last override for `key`, or the table's value if there is no override.
-    pub(in crate::scenario) fn get<T>(&self, key: &str, read: impl FnOnce(&KeyItem<'_>) -> Read<T>) -> Read<Option<T>> {
+    pub(crate) fn get<T>(&self, key: &str, read: impl FnOnce(&KeyItem<'_>) -> Read<T>) -> Read<Option<T>> {
         // Read the key even if a setting overrides it, because `ReadTable::close` asserts that every key was read.
         let written = self.table.and_then(|table| table.get(key));
         let spec = self.spec.keys.iter().find(|spec| spec.name == key).expect("the key is in the table's specification");
@@ -80,7 +80,7 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
         }
     }
 
-    pub(in crate::scenario) fn or<T>(&self, key: &str, default: T, read: impl FnOnce(&KeyItem<'_>) -> Read<T>) -> Read<T> {
+    pub(crate) fn or<T>(&self, key: &str, default: T, read: impl FnOnce(&KeyItem<'_>) -> Read<T>) -> Read<T> {
         Ok(self.get(key, read)?.unwrap_or(default))
     }
 }
@@ -88,7 +88,7 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
 /// Describes which keys of a client or a topic `--set` can override. `--set` accepts some of the table's own keys, the keys of one
 /// nested table, and Kafka's configuration keys. Names, topics and groups cannot be overridden, because changing them would produce
 /// a different scenario.
-pub(in crate::scenario) struct Settable {
+pub(crate) struct Settable {
     /// The first component of a setting's key, such as `producer`.
     pub word: &'static str,
     pub spec: &'static TableSpec,
@@ -101,7 +101,7 @@ pub(in crate::scenario) struct Settable {
 }
 
 /// The `--set` overrides for a client or a topic, grouped by the kind of key that they override.
-pub(in crate::scenario) struct SortedSettings<'a> {
+pub(crate) struct SortedSettings<'a> {
     pub own: Vec<Given<'a>>,
     pub within: Vec<Given<'a>>,
     pub kafkas: Vec<Given<'a>>,
@@ -109,7 +109,7 @@ pub(in crate::scenario) struct SortedSettings<'a> {
 
 impl Settable {
     /// Groups the settings by the kind of key. Returns an error if a setting names a key of `spec` that cannot be overridden.
-    pub(in crate::scenario) fn sort<'a>(&self, settings: Vec<Given<'a>>) -> Read<SortedSettings<'a>> {
+    pub(crate) fn sort<'a>(&self, settings: Vec<Given<'a>>) -> Read<SortedSettings<'a>> {
         let is_within = |given: &Given<'_>| {
             let table = given.key.split_once('.').map(|(table, _)| table);
             table.is_some() && table == self.within
@@ -167,14 +167,14 @@ fn as_written<T>(given: &Given<'_>, shape: Shape, read: impl FnOnce(&KeyItem<'_>
     read(&item)
 }
 
-pub(in crate::scenario) fn time(item: &KeyItem<'_>) -> Read<Duration> {
+pub(crate) fn time(item: &KeyItem<'_>) -> Read<Duration> {
     item.time()
 }
 
-pub(in crate::scenario) fn rate(item: &KeyItem<'_>) -> Read<u64> {
+pub(crate) fn rate(item: &KeyItem<'_>) -> Read<u64> {
     item.rate()
 }
 
-pub(in crate::scenario) fn truth(item: &KeyItem<'_>) -> Read<bool> {
+pub(crate) fn truth(item: &KeyItem<'_>) -> Read<bool> {
     item.truth()
 }

@@ -5,17 +5,17 @@ use std::ops::Range;
 
 use toml::de::DeValue;
 
-use crate::config::known::is_listener_key;
-use crate::config::{ConfigError, Hint, Lookup, Owner, Synonym, nearest};
-use crate::scenario::error::{Read, ScenarioError, SourceText};
-use crate::scenario::format::document::{KeyItem, ReadTable, TableEntry};
-use crate::scenario::format::security_tables::USER;
-use crate::scenario::format::tables::VARIANTS;
-use crate::scenario::reader::client_names::COUNT_MAX;
+use crate::error::{Read, ScenarioError, SourceText};
+use crate::format::document::{KeyItem, ReadTable, TableEntry};
+use crate::format::security_tables::USER;
+use crate::format::tables::VARIANTS;
+use crate::reader::client_names::COUNT_MAX;
+use tribunal_model::config::known::is_listener_key;
+use tribunal_model::config::{ConfigError, Hint, Lookup, Owner, Synonym, nearest};
 
 /// A key and its value, with their source locations.
 #[derive(Clone, Debug)]
-pub(in crate::scenario) struct Given<'a> {
+pub(crate) struct Given<'a> {
     pub source: SourceText<'a>,
     /// A Kafka configuration key, or the full key of a `--set` option.
     pub key: String,
@@ -25,38 +25,38 @@ pub(in crate::scenario) struct Given<'a> {
 }
 
 impl<'a> Given<'a> {
-    pub(in crate::scenario) fn from_entry(entry: TableEntry<'a>) -> Read<Self> {
+    pub(crate) fn from_entry(entry: TableEntry<'a>) -> Read<Self> {
         let TableEntry { key_span, item } = entry;
         let value = value(&item)?;
         Ok(Self { source: item.source, key: item.key.to_owned(), value, key_span, value_span: item.span })
     }
 
     /// Creates a key-value pair whose source location is inside the string `item`.
-    pub(in crate::scenario) fn within(item: &KeyItem<'a>, key: &str, value: &str) -> Self {
+    pub(crate) fn within(item: &KeyItem<'a>, key: &str, value: &str) -> Self {
         let (key_span, value_span) = (item.span.clone(), item.span.clone());
         Self { source: item.source, key: key.to_owned(), value: value.to_owned(), key_span, value_span }
     }
 
-    pub(in crate::scenario) fn pair(&self) -> (String, String) {
+    pub(crate) fn pair(&self) -> (String, String) {
         (self.key.clone(), self.value.clone())
     }
 
-    pub(in crate::scenario) fn bad_key(&self, message: impl Into<String>) -> ScenarioError {
+    pub(crate) fn bad_key(&self, message: impl Into<String>) -> ScenarioError {
         self.source.mistake(&self.key_span, message)
     }
 
-    pub(in crate::scenario) fn bad_value(&self, message: impl Into<String>) -> ScenarioError {
+    pub(crate) fn bad_value(&self, message: impl Into<String>) -> ScenarioError {
         self.source.mistake(&self.value_span, message)
     }
 
     /// Returns a copy of this key-value pair with a different key.
-    pub(in crate::scenario) fn named(&self, key: &str) -> Self {
+    pub(crate) fn named(&self, key: &str) -> Self {
         Self { key: key.to_owned(), ..self.clone() }
     }
 }
 
 /// Converts a TOML value to the string that Kafka would parse.
-pub(in crate::scenario) fn value(item: &KeyItem<'_>) -> Read<String> {
+pub(crate) fn value(item: &KeyItem<'_>) -> Read<String> {
     Ok(match item.value {
         DeValue::String(text) => text.to_string(),
         DeValue::Boolean(truth) => truth.to_string(),
@@ -71,7 +71,7 @@ pub(in crate::scenario) fn value(item: &KeyItem<'_>) -> Read<String> {
 
 /// A list of settings, each paired with the part of the scenario that it changes.
 #[derive(Clone, Debug, Default)]
-pub(in crate::scenario) struct Settings<'a> {
+pub(crate) struct Settings<'a> {
     all: Vec<(SettingPart, Given<'a>)>,
 }
 
@@ -88,7 +88,7 @@ enum SettingPart {
 
 impl<'a> Settings<'a> {
     /// Assigns each setting to a part of the scenario. Returns an error if a key does not belong to any part.
-    pub(in crate::scenario) fn new(given: &[Given<'a>], root: &ReadTable<'a>) -> Read<Self> {
+    pub(crate) fn new(given: &[Given<'a>], root: &ReadTable<'a>) -> Read<Self> {
         let owners = [(Owner::Topic, "topics", "name"), (Owner::Producer, "producers", "id"), (Owner::Consumer, "consumers", "id")];
         let named = owners.map(|(owner, list, key)| (owner, names(root, list, key)));
         let mut all = Vec::new();
@@ -98,34 +98,34 @@ impl<'a> Settings<'a> {
         Ok(Self { all })
     }
 
-    pub(in crate::scenario) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
 
     /// Returns whether the key and the value of any setting satisfy `is_wanted`.
-    pub(in crate::scenario) fn has(&self, is_wanted: impl Fn(&str, &str) -> bool) -> bool {
+    pub(crate) fn has(&self, is_wanted: impl Fn(&str, &str) -> bool) -> bool {
         self.all.iter().any(|(_, given)| is_wanted(&given.key, &given.value))
     }
 
     /// Returns the settings that apply to one topic or client, or to the servers. `name` is empty for the server configuration.
-    pub(in crate::scenario) fn of(&self, owner: Owner, name: &str) -> Vec<Given<'a>> {
+    pub(crate) fn of(&self, owner: Owner, name: &str) -> Vec<Given<'a>> {
         let part = SettingPart::Config(owner, name.to_owned());
         self.all.iter().filter(|(whose, _)| *whose == part).map(|(_, given)| given.clone()).collect()
     }
 
     /// Returns the settings for one `user` or `certificate`.
-    pub(in crate::scenario) fn of_security(&self, word: &'static str, name: &str) -> Vec<Given<'a>> {
+    pub(crate) fn of_security(&self, word: &'static str, name: &str) -> Vec<Given<'a>> {
         let part = SettingPart::Security(word, name.to_owned());
         self.all.iter().filter(|(whose, _)| *whose == part).map(|(_, given)| given.clone()).collect()
     }
 
     /// Returns the settings that select the Kafka release of the cluster.
-    pub(in crate::scenario) fn release(&self) -> Vec<Given<'a>> {
+    pub(crate) fn release(&self) -> Vec<Given<'a>> {
         self.all.iter().filter(|(part, _)| *part == SettingPart::Release).map(|(_, given)| given.clone()).collect()
     }
 
     /// Returns the last setting for the behavior variant `name`.
-    pub(in crate::scenario) fn variant(&self, name: &str) -> Option<&Given<'a>> {
+    pub(crate) fn variant(&self, name: &str) -> Option<&Given<'a>> {
         self.all.iter().rev().find(|(part, given)| *part == SettingPart::Variant && given.key == name).map(|(_, given)| given)
     }
 }
@@ -219,7 +219,7 @@ fn no_such_setting(given: &Given<'_>, hint: Hint) -> ScenarioError {
 }
 
 /// The result of applying a `config` table and its settings.
-pub(in crate::scenario) struct Configured<'a> {
+pub(crate) struct Configured<'a> {
     /// The entries of the `config` table, followed by the settings that override them.
     pub given: Vec<Given<'a>>,
     /// The number of entries in `given` that come from the table.
@@ -231,7 +231,7 @@ pub(in crate::scenario) struct Configured<'a> {
 impl Configured<'_> {
     /// Builds the error for an invalid combination of keys. The error points to the last value of the offending key, or to `table`
     /// if that key was not set.
-    pub(in crate::scenario) fn refuse(&self, table: Option<&ReadTable<'_>>, error: &ConfigError) -> ScenarioError {
+    pub(crate) fn refuse(&self, table: Option<&ReadTable<'_>>, error: &ConfigError) -> ScenarioError {
         let is_named = |given: &&Given<'_>| matches!(error, ConfigError::BadValue { key, .. } if given.key == *key);
         match (self.given.iter().rev().find(is_named), table) {
             (Some(given), _) => given.bad_value(error.to_string()),
@@ -240,14 +240,14 @@ impl Configured<'_> {
         }
     }
 
-    pub(in crate::scenario) fn has(&self, key: &str) -> bool {
+    pub(crate) fn has(&self, key: &str) -> bool {
         self.given.iter().any(|given| given.key == key)
     }
 }
 
 /// Applies a `config` table and then the settings that override it. The `set` callback receives the keys that the simulator models.
 /// The `set_default` callback receives topic defaults that were set using broker-level names.
-pub(in crate::scenario) fn configure<'a>(
+pub(crate) fn configure<'a>(
     owner: Owner,
     config: Option<&KeyItem<'a>>,
     settings: Vec<Given<'a>>,

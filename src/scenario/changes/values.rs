@@ -2,9 +2,9 @@
 
 use toml::{Table, Value};
 
-use crate::scenario::error::ScenarioError;
-use crate::scenario::parts::model::Scenario;
-use crate::scenario::value::{Document, Literal};
+use crate::error::ScenarioError;
+use crate::parts::model::Scenario;
+use crate::value::{Document, Literal};
 
 /// The keys that a printed table starts with. The other keys follow in alphabetical order.
 const LEADING: [&str; 14] = [
@@ -34,7 +34,8 @@ impl Scenario {
     }
 
     /// Returns the `[[faults]]` tables in the scenario's text, each with one key per line.
-    pub(crate) fn fault_documents(&self) -> Vec<Document> {
+    #[doc(hidden)]
+    pub fn fault_documents(&self) -> Vec<Document> {
         let root = self.table().unwrap_or_default();
         let faults = root.get("faults").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_table);
         let add_key = |fault: Document, (key, value): (&String, &Value)| {

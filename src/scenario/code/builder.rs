@@ -6,13 +6,13 @@
 
 use toml::{Table, Value};
 
-use crate::scenario::code::builder_parts::{ConsumerBuilder, FaultBuilder, ProducerBuilder, TableKeys, TopicBuilder};
-use crate::scenario::error::ScenarioError;
-use crate::scenario::format::tables::{EDITION_MAX, SCENARIO};
-use crate::scenario::parts::model::Scenario;
-use crate::scenario::reader::amount::time_text;
-use crate::scenario::value::Document;
-use crate::time::Duration;
+use crate::code::builder_parts::{ConsumerBuilder, FaultBuilder, ProducerBuilder, TableKeys, TopicBuilder};
+use crate::error::ScenarioError;
+use crate::format::tables::{EDITION_MAX, SCENARIO};
+use crate::parts::model::Scenario;
+use crate::reader::amount::time_text;
+use crate::value::Document;
+use tribunal_model::time::Duration;
 
 /// Builds a [`Scenario`], which consists of a cluster, its clients and its faults. The defaults match the file format. A scenario
 /// file must specify the number of brokers and the duration, but the builder defaults to three brokers and 10 s of simulated time.

@@ -1,38 +1,38 @@
-//! The builders for the topics, clients and faults of a [`ScenarioBuilder`](crate::scenario::ScenarioBuilder).
+//! The builders for the topics, clients and faults of a [`ScenarioBuilder`](crate::ScenarioBuilder).
 
 use toml::{Table, Value};
 
-use crate::scenario::error::{ScenarioError, SourceText};
-use crate::scenario::format::document::syntax;
-use crate::scenario::reader::amount::time_text;
-use crate::time::Duration;
+use crate::error::{ScenarioError, SourceText};
+use crate::format::document::syntax;
+use crate::reader::amount::time_text;
+use tribunal_model::time::Duration;
 
 /// The keys of one scenario table, and the first syntax error in any TOML that was added to it.
 #[derive(Clone, Debug, Default)]
-pub(in crate::scenario) struct TableKeys {
-    pub(in crate::scenario) table: Table,
+pub(crate) struct TableKeys {
+    pub(crate) table: Table,
     mistake: Option<ScenarioError>,
 }
 
 impl TableKeys {
     /// Sets a TOML key. If the key is already set, tables are merged and lists are extended.
-    pub(in crate::scenario) fn set(mut self, key: &str, value: impl Into<Value>) -> Self {
+    pub(crate) fn set(mut self, key: &str, value: impl Into<Value>) -> Self {
         merge(&mut self.table, key.to_owned(), value.into());
         self
     }
 
-    pub(in crate::scenario) fn set_in(self, inner: &str, key: &str, value: impl Into<Value>) -> Self {
+    pub(crate) fn set_in(self, inner: &str, key: &str, value: impl Into<Value>) -> Self {
         self.set(inner, Table::from_iter([(key.to_owned(), value.into())]))
     }
 
     /// Appends a table to a list.
-    pub(in crate::scenario) fn push(mut self, list: &str, keys: Self) -> Self {
+    pub(crate) fn push(mut self, list: &str, keys: Self) -> Self {
         self.mistake = self.mistake.or(keys.mistake);
         self.set(list, vec![keys.table])
     }
 
     /// Adds keys that are written in TOML. `name` identifies the text in error messages.
-    pub(in crate::scenario) fn toml(mut self, name: &str, text: &str) -> Self {
+    pub(crate) fn toml(mut self, name: &str, text: &str) -> Self {
         match text.parse::<Table>() {
             Ok(added) => added.into_iter().for_each(|(key, value)| merge(&mut self.table, key, value)),
             Err(error) => self.mistake = self.mistake.or_else(|| Some(syntax(SourceText::new(name, text), &error))),
@@ -42,7 +42,7 @@ impl TableKeys {
 
     /// Sets a Kafka configuration key. Every value is stored as a string, regardless of its type.
     #[allow(clippy::needless_pass_by_value, reason = "callers should be able to write `2` instead of `&2`")]
-    pub(in crate::scenario) fn config(self, key: &str, value: impl ToString) -> Self {
+    pub(crate) fn config(self, key: &str, value: impl ToString) -> Self {
         self.set_in("config", key, value.to_string())
     }
 
@@ -55,7 +55,7 @@ impl TableKeys {
     }
 
     /// Returns the table, or the first syntax error in the added TOML.
-    pub(in crate::scenario) fn into_table(self) -> Result<Table, ScenarioError> {
+    pub(crate) fn into_table(self) -> Result<Table, ScenarioError> {
         self.mistake.map_or(Ok(self.table), Err)
     }
 }
@@ -70,10 +70,10 @@ fn merge(table: &mut Table, key: String, value: Value) {
     }
 }
 
-/// Configures a topic in a [`ScenarioBuilder`](crate::scenario::ScenarioBuilder).
+/// Configures a topic in a [`ScenarioBuilder`](crate::ScenarioBuilder).
 #[derive(Clone, Debug)]
 #[must_use]
-pub struct TopicBuilder(pub(in crate::scenario) TableKeys);
+pub struct TopicBuilder(pub(crate) TableKeys);
 
 impl TopicBuilder {
     /// Sets the number of partitions. The default is 1.
@@ -97,10 +97,10 @@ impl TopicBuilder {
     }
 }
 
-/// Configures a producer in a [`ScenarioBuilder`](crate::scenario::ScenarioBuilder).
+/// Configures a producer in a [`ScenarioBuilder`](crate::ScenarioBuilder).
 #[derive(Clone, Debug)]
 #[must_use]
-pub struct ProducerBuilder(pub(in crate::scenario) TableKeys);
+pub struct ProducerBuilder(pub(crate) TableKeys);
 
 impl ProducerBuilder {
     /// Sets a Kafka producer configuration key, such as `acks`.
@@ -127,10 +127,10 @@ impl ProducerBuilder {
     }
 }
 
-/// Configures a consumer in a [`ScenarioBuilder`](crate::scenario::ScenarioBuilder).
+/// Configures a consumer in a [`ScenarioBuilder`](crate::ScenarioBuilder).
 #[derive(Clone, Debug)]
 #[must_use]
-pub struct ConsumerBuilder(pub(in crate::scenario) TableKeys);
+pub struct ConsumerBuilder(pub(crate) TableKeys);
 
 impl ConsumerBuilder {
     /// Sets the consumer group (`group.id`).
@@ -159,13 +159,13 @@ impl ConsumerBuilder {
     }
 }
 
-/// Configures a fault in a [`ScenarioBuilder`](crate::scenario::ScenarioBuilder): when it fires, what it does and how it ends.
+/// Configures a fault in a [`ScenarioBuilder`](crate::ScenarioBuilder): when it fires, what it does and how it ends.
 ///
 /// A target is either a process name (`b1`, `p1`) or a role, such as `leader(orders-0)`, `controller` or `coordinator(billing)`.
 /// Roles are resolved when the fault fires.
 #[derive(Clone, Debug)]
 #[must_use]
-pub struct FaultBuilder(pub(in crate::scenario) TableKeys);
+pub struct FaultBuilder(pub(crate) TableKeys);
 
 impl FaultBuilder {
     /// Fires the fault at `time`, measured from the start of the run.

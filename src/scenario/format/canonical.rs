@@ -4,13 +4,14 @@
 use std::borrow::Cow;
 
 /// Converts line endings to `\n` and removes the byte order mark.
-pub(in crate::scenario) fn normalized(text: &str) -> Cow<'_, str> {
+pub(crate) fn normalized(text: &str) -> Cow<'_, str> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     if text.contains("\r\n") { Cow::Owned(text.replace("\r\n", "\n")) } else { Cow::Borrowed(text) }
 }
 
 /// Returns the part of a scenario's text that affects its runs.
-pub(crate) fn run_text(text: &str) -> String {
+#[doc(hidden)]
+pub fn run_text(text: &str) -> String {
     without_guide(&without_comments(text))
 }
 

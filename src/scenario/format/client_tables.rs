@@ -1,13 +1,13 @@
 //! The tables that define clients: `[[producers]]`, `[[consumers]]` and `[[services]]`.
 
-use crate::config::Owner;
-use crate::scenario::format::security_tables::CLIENT_USER;
-use crate::scenario::format::shape::{KeySpec, Shape, TableSpec, may, must};
-use crate::scenario::format::tables::{NAME, PARTITIONS_MAX};
-use crate::scenario::reader::applications::{COMMITS, PROMISES};
-use crate::scenario::reader::client_names::COUNT_MAX;
-use crate::scenario::reader::clients::CALL_WORDS;
-use crate::scenario::reader::share_consumers::FAILURE_ACTIONS;
+use crate::format::security_tables::CLIENT_USER;
+use crate::format::shape::{KeySpec, Shape, TableSpec, may, must};
+use crate::format::tables::{NAME, PARTITIONS_MAX};
+use crate::reader::applications::{COMMITS, PROMISES};
+use crate::reader::client_names::COUNT_MAX;
+use crate::reader::clients::CALL_WORDS;
+use crate::reader::share_consumers::FAILURE_ACTIONS;
+use tribunal_model::config::Owner;
 
 const KEYS_MAX: i64 = 1_000_000;
 
@@ -25,7 +25,7 @@ const TIMESTAMP: Shape = Shape::Either(&[Shape::Whole(0, i64::MAX), Shape::Shift
 
 const RELEASE: KeySpec = may("kafka", Shape::Release, "The Kafka release of the client. Default: the release of the cluster.");
 
-pub(in crate::scenario) const PRODUCER: TableSpec = TableSpec {
+pub(crate) const PRODUCER: TableSpec = TableSpec {
     title: "[[producers]]",
     doc: "A producer and the records that it sends.",
     keys: &[
@@ -61,7 +61,7 @@ pub(in crate::scenario) const PRODUCER: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const TRANSACTIONS: TableSpec = TableSpec {
+pub(crate) const TRANSACTIONS: TableSpec = TableSpec {
     title: "`transactions`",
     doc: "The settings for automatic transactions. The application aborts a transaction after an error, and creates a \
      new producer if the current producer is fenced.",
@@ -76,7 +76,7 @@ pub(in crate::scenario) const TRANSACTIONS: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const TRANSACTION_COMMAND: TableSpec = TableSpec {
+pub(crate) const TRANSACTION_COMMAND: TableSpec = TableSpec {
     title: "a producer's `do` entry",
     doc: "One call to the transaction API. Calls and sends execute sequentially. If calls and sends are scheduled for \
      the same time, `init` and `begin` run before the sends, and the other calls run after the sends.",
@@ -92,7 +92,7 @@ pub(in crate::scenario) const TRANSACTION_COMMAND: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const CONSUMED_OFFSETS: TableSpec = TableSpec {
+pub(crate) const CONSUMED_OFFSETS: TableSpec = TableSpec {
     title: "`offsets`",
     doc: "An offset to commit for a consumer group.",
     keys: &[
@@ -102,7 +102,7 @@ pub(in crate::scenario) const CONSUMED_OFFSETS: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const SEND: TableSpec = TableSpec {
+pub(crate) const SEND: TableSpec = TableSpec {
     title: "a `send` entry",
     doc: "One record to send.",
     keys: &[
@@ -120,13 +120,13 @@ pub(in crate::scenario) const SEND: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const HEADER: TableSpec = TableSpec {
+pub(crate) const HEADER: TableSpec = TableSpec {
     title: "a header",
     doc: "A record header.",
     keys: &[must("key", Shape::Text, "The header key."), may("value", Shape::Text, "The header value. Default: null.")],
 };
 
-pub(in crate::scenario) const LOAD: TableSpec = TableSpec {
+pub(crate) const LOAD: TableSpec = TableSpec {
     title: "`load`",
     doc: "A stream of generated records with unique values.",
     keys: &[
@@ -149,7 +149,7 @@ pub(in crate::scenario) const LOAD: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const CONSUMER: TableSpec = TableSpec {
+pub(crate) const CONSUMER: TableSpec = TableSpec {
     title: "[[consumers]]",
     doc: "A consumer, or several identically configured consumers.",
     keys: &[
@@ -194,7 +194,7 @@ pub(in crate::scenario) const CONSUMER: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const SERVICE: TableSpec = TableSpec {
+pub(crate) const SERVICE: TableSpec = TableSpec {
     title: "[[services]]",
     doc: "A custom program that a Rust test runs in this cluster (see `tribunal::service`). Outside such a test, the \
      service does nothing.",
@@ -207,7 +207,7 @@ pub(in crate::scenario) const SERVICE: TableSpec = TableSpec {
 
 const BEGINNING: Shape = Shape::Either(&[Shape::Words(&["beginning", "end"]), Shape::Table(&FROM)]);
 
-pub(in crate::scenario) const PROCESSING: TableSpec = TableSpec {
+pub(crate) const PROCESSING: TableSpec = TableSpec {
     title: "`processing`",
     doc: "Settings that control how an application processes records.",
     keys: &[
@@ -258,7 +258,7 @@ pub(in crate::scenario) const PROCESSING: TableSpec = TableSpec {
 
 const MILLIS: Shape = Shape::Whole(0, i32::MAX as i64);
 
-pub(in crate::scenario) const SHARE_GROUP_CONFIG: TableSpec = TableSpec {
+pub(crate) const SHARE_GROUP_CONFIG: TableSpec = TableSpec {
     title: "`group-config`",
     doc: "The configuration of a share group, which applies to all of its members. The broker keys that start with `group.share.` \
      provide the defaults and the bounds of the numbers.",
@@ -283,7 +283,7 @@ pub(in crate::scenario) const SHARE_GROUP_CONFIG: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const WRITES: TableSpec = TableSpec {
+pub(crate) const WRITES: TableSpec = TableSpec {
     title: "`writes`",
     doc: "The output records of an application. Each output record has the same key as its input record. The output \
      value combines the input record's value, partition and offset.",
@@ -298,7 +298,7 @@ pub(in crate::scenario) const WRITES: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const APPLICATION_COMMAND: TableSpec = TableSpec {
+pub(crate) const APPLICATION_COMMAND: TableSpec = TableSpec {
     title: "`do`",
     doc: "One call that the application makes to the consumer at a given time.",
     keys: &[
@@ -317,7 +317,7 @@ pub(in crate::scenario) const APPLICATION_COMMAND: TableSpec = TableSpec {
 
 const SOME_OR_ALL: Shape = Shape::Either(&[Shape::Truth, Shape::List(&Shape::Text)]);
 
-pub(in crate::scenario) const SEEK: TableSpec = TableSpec {
+pub(crate) const SEEK: TableSpec = TableSpec {
     title: "`seek`",
     doc: "The position to seek to.",
     keys: &[
@@ -326,7 +326,7 @@ pub(in crate::scenario) const SEEK: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const FROM: TableSpec = TableSpec {
+pub(crate) const FROM: TableSpec = TableSpec {
     title: "`from`",
     doc: "A position in a partition, given as either an offset or a timestamp.",
     keys: &[

@@ -9,14 +9,14 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
-use crate::config::nearest;
-use crate::scenario::error::{Read, ScenarioError, SourceText};
-use crate::scenario::format::shape::{KeySpec, Shape, TableSpec};
-use crate::scenario::reader::amount;
-use crate::time::Duration;
+use crate::error::{Read, ScenarioError, SourceText};
+use crate::format::shape::{KeySpec, Shape, TableSpec};
+use crate::reader::amount;
+use tribunal_model::config::nearest;
+use tribunal_model::time::Duration;
 
 #[derive(Clone, Debug)]
-pub(in crate::scenario) struct KeyItem<'a> {
+pub(crate) struct KeyItem<'a> {
     pub source: SourceText<'a>,
     pub key: &'a str,
     pub value: &'a DeValue<'a>,
@@ -27,12 +27,12 @@ pub(in crate::scenario) struct KeyItem<'a> {
 }
 
 impl<'a> KeyItem<'a> {
-    pub(in crate::scenario) fn bad(&self, message: impl Into<String>) -> ScenarioError {
+    pub(crate) fn bad(&self, message: impl Into<String>) -> ScenarioError {
         self.source.mistake(&self.span, message)
     }
 
     /// Returns the value as it was written. For a string, the quotes are removed.
-    pub(in crate::scenario) fn written(&self) -> &'a str {
+    pub(crate) fn written(&self) -> &'a str {
         match self.value {
             DeValue::String(text) => text,
             _ => self.source.slice(&self.span),
@@ -40,7 +40,7 @@ impl<'a> KeyItem<'a> {
     }
 
     /// Describes the value and its type for error messages.
-    pub(in crate::scenario) fn kind(&self) -> String {
+    pub(crate) fn kind(&self) -> String {
         match self.value {
             DeValue::String(text) => format!("the string \"{text}\""),
             DeValue::Integer(_) | DeValue::Float(_) => format!("the number {}", self.source.slice(&self.span)),
@@ -51,25 +51,25 @@ impl<'a> KeyItem<'a> {
         }
     }
 
-    pub(in crate::scenario) fn wrong_type(&self, wanted: &str) -> ScenarioError {
+    pub(crate) fn wrong_type(&self, wanted: &str) -> ScenarioError {
         let member = if self.is_member { "an element of " } else { "" };
         self.bad(format!("{member}`{}` must be {wanted}, not {}", self.key, self.kind()))
     }
 
     /// Returns whether the value is a string. Unlike [`Self::text`], this method never builds an error, which would copy the whole
     /// scenario text.
-    pub(in crate::scenario) fn is_text(&self) -> bool {
+    pub(crate) fn is_text(&self) -> bool {
         matches!(self.value, DeValue::String(_))
     }
 
-    pub(in crate::scenario) fn text(&self) -> Read<&'a str> {
+    pub(crate) fn text(&self) -> Read<&'a str> {
         match self.value {
             DeValue::String(text) => Ok(text),
             _ => Err(self.wrong_type("a string")),
         }
     }
 
-    pub(in crate::scenario) fn truth(&self) -> Read<bool> {
+    pub(crate) fn truth(&self) -> Read<bool> {
         match self.value {
             DeValue::Boolean(truth) => Ok(*truth),
             _ => Err(self.wrong_type("true or false")),
@@ -77,7 +77,7 @@ impl<'a> KeyItem<'a> {
     }
 
     /// Returns the value as an integer between `low` and `high`, inclusive.
-    pub(in crate::scenario) fn whole(&self, low: i64, high: i64) -> Read<i64> {
+    pub(crate) fn whole(&self, low: i64, high: i64) -> Read<i64> {
         let DeValue::Integer(number) = self.value else {
             return Err(self.wrong_type(&Shape::Whole(low, high).wanted()));
         };
@@ -86,18 +86,18 @@ impl<'a> KeyItem<'a> {
         within.ok_or_else(|| self.wrong_type(&Shape::Whole(low, high).wanted()))
     }
 
-    pub(in crate::scenario) fn number<T: TryFrom<i64>>(&self, low: i64, high: i64) -> Read<T> {
+    pub(crate) fn number<T: TryFrom<i64>>(&self, low: i64, high: i64) -> Read<T> {
         let number = self.whole(low, high)?;
         T::try_from(number).map_err(|_| self.wrong_type(&Shape::Whole(low, high).wanted()))
     }
 
-    pub(in crate::scenario) fn seed(&self) -> Read<u64> {
+    pub(crate) fn seed(&self) -> Read<u64> {
         let DeValue::Integer(number) = self.value else { return Err(self.wrong_type(&Shape::Seed.wanted())) };
         u64::from_str_radix(number.as_str(), number.radix()).map_err(|_| self.wrong_type("an integer from 0 to 2^64 - 1"))
     }
 
     /// Parses a percentage and returns it in parts per million.
-    pub(in crate::scenario) fn percent(&self) -> Read<u32> {
+    pub(crate) fn percent(&self) -> Read<u32> {
         match self.value {
             // Parse the source text, because most decimal fractions cannot be represented exactly as floats.
             DeValue::Integer(_) | DeValue::Float(_) => amount::percent(self.source.slice(&self.span)).map_err(|why| self.bad(why)),
@@ -106,22 +106,22 @@ impl<'a> KeyItem<'a> {
     }
 
     /// Parses a rate and returns it in records per million seconds.
-    pub(in crate::scenario) fn rate(&self) -> Read<u64> {
+    pub(crate) fn rate(&self) -> Read<u64> {
         // Do not use the source text, because a setting such as `"producer.p1.load.rate" = "50"` has quotes around the number.
         let digits = self.value.as_integer().map(ToString::to_string).or_else(|| self.value.as_float().map(ToString::to_string));
         digits.and_then(|digits| amount::rate(&digits).ok()).ok_or_else(|| self.wrong_type(&Shape::Rate.wanted()))
     }
 
-    pub(in crate::scenario) fn time(&self) -> Read<Duration> {
+    pub(crate) fn time(&self) -> Read<Duration> {
         amount::time(self.text()?).map_err(|why| self.bad(why))
     }
 
     /// Parses a signed duration and returns it in microseconds.
-    pub(in crate::scenario) fn shift(&self) -> Read<i64> {
+    pub(crate) fn shift(&self) -> Read<i64> {
         amount::shift(self.text()?).map_err(|why| self.bad(why))
     }
 
-    pub(in crate::scenario) fn items(&self) -> Read<Vec<Self>> {
+    pub(crate) fn items(&self) -> Read<Vec<Self>> {
         let DeValue::Array(values) = self.value else { return Err(self.wrong_type("a list")) };
         let item = |value: &'a Spanned<DeValue<'a>>| Self {
             source: self.source,
@@ -134,27 +134,27 @@ impl<'a> KeyItem<'a> {
     }
 
     /// Returns the entries of a table with arbitrary keys, in file order.
-    pub(in crate::scenario) fn entries(&self) -> Read<Vec<TableEntry<'a>>> {
+    pub(crate) fn entries(&self) -> Read<Vec<TableEntry<'a>>> {
         match self.value {
             DeValue::Table(table) => Ok(entries(self.source, table)),
             _ => Err(self.wrong_type("a table")),
         }
     }
 
-    pub(in crate::scenario) fn table(&self, spec: &'static TableSpec) -> Read<ReadTable<'a>> {
+    pub(crate) fn table(&self, spec: &'static TableSpec) -> Read<ReadTable<'a>> {
         match self.value {
             DeValue::Table(table) => ReadTable::open(self.source, table, self.span.clone(), spec),
             _ => Err(self.wrong_type("a table")),
         }
     }
 
-    pub(in crate::scenario) fn tables(&self, spec: &'static TableSpec) -> Read<Vec<ReadTable<'a>>> {
+    pub(crate) fn tables(&self, spec: &'static TableSpec) -> Read<Vec<ReadTable<'a>>> {
         self.items()?.iter().map(|item| item.table(spec)).collect()
     }
 }
 
 #[derive(Clone, Debug)]
-pub(in crate::scenario) struct TableEntry<'a> {
+pub(crate) struct TableEntry<'a> {
     pub key_span: Range<usize>,
     pub item: KeyItem<'a>,
 }
@@ -172,9 +172,7 @@ fn entries<'a>(source: SourceText<'a>, table: &'a DeTable<'a>) -> Vec<TableEntry
 }
 
 /// Returns every value in a table at any depth, together with the key that holds the value or its list.
-pub(in crate::scenario) fn descendants<'t, 'a>(
-    table: &'t DeTable<'a>,
-) -> Vec<(&'t Spanned<DeString<'a>>, &'t Spanned<DeValue<'a>>)> {
+pub(crate) fn descendants<'t, 'a>(table: &'t DeTable<'a>) -> Vec<(&'t Spanned<DeString<'a>>, &'t Spanned<DeValue<'a>>)> {
     let (mut all, mut next): (Vec<_>, _) = (table.iter().collect(), 0);
     while let Some((key, value)) = all.get(next).copied() {
         all.extend(value.get_ref().as_array().into_iter().flatten().map(|item| (key, item)));
@@ -186,7 +184,7 @@ pub(in crate::scenario) fn descendants<'t, 'a>(
 
 /// A table that has been validated against its specification, so every key is known and every value has the expected shape.
 #[derive(Debug)]
-pub(in crate::scenario) struct ReadTable<'a> {
+pub(crate) struct ReadTable<'a> {
     pub source: SourceText<'a>,
     /// The span of the table's header, or of the entire table if it is written inline.
     pub span: Range<usize>,
@@ -198,17 +196,12 @@ pub(in crate::scenario) struct ReadTable<'a> {
 }
 
 impl<'a> ReadTable<'a> {
-    pub(in crate::scenario) fn open(
-        source: SourceText<'a>,
-        table: &'a DeTable<'a>,
-        span: Range<usize>,
-        spec: &'static TableSpec,
-    ) -> Read<Self> {
+    pub(crate) fn open(source: SourceText<'a>, table: &'a DeTable<'a>, span: Range<usize>, spec: &'static TableSpec) -> Read<Self> {
         Self::open_reporting(source, table, span, spec, &mut Err)
     }
 
     /// Like [`Self::open`], but passes each error to `report`. If `report` returns `Ok`, the invalid key is skipped.
-    pub(in crate::scenario) fn open_reporting(
+    pub(crate) fn open_reporting(
         source: SourceText<'a>,
         table: &'a DeTable<'a>,
         span: Range<usize>,
@@ -249,7 +242,7 @@ impl<'a> ReadTable<'a> {
 
     /// Returns whether any key in the table or in a nested table satisfies `is_wanted`, which also receives the key's value if it
     /// is a string.
-    pub(in crate::scenario) fn has_nested(&self, is_wanted: impl Fn(&str, &str) -> bool) -> bool {
+    pub(crate) fn has_nested(&self, is_wanted: impl Fn(&str, &str) -> bool) -> bool {
         descendants(self.table).iter().any(|(key, value)| is_wanted(key.get_ref(), value.get_ref().as_str().unwrap_or_default()))
     }
 
@@ -266,16 +259,16 @@ impl<'a> ReadTable<'a> {
         }
     }
 
-    pub(in crate::scenario) fn bad(&self, message: impl Into<String>) -> ScenarioError {
+    pub(crate) fn bad(&self, message: impl Into<String>) -> ScenarioError {
         self.source.mistake(&self.span, message)
     }
 
     /// Returns whether the table contains `key`, without marking the key as read.
-    pub(in crate::scenario) fn has(&self, key: &str) -> bool {
+    pub(crate) fn has(&self, key: &str) -> bool {
         self.entries.iter().any(|entry| entry.item.key == key)
     }
 
-    pub(in crate::scenario) fn get(&self, key: &str) -> Option<KeyItem<'a>> {
+    pub(crate) fn get(&self, key: &str) -> Option<KeyItem<'a>> {
         let index = self.spec.keys.iter().position(|spec| spec.name == key);
         let index = index.expect("the key is in the table's specification");
         // Mark the key as read even if it is absent, because `close` checks that the parser handles every key.
@@ -284,32 +277,32 @@ impl<'a> ReadTable<'a> {
     }
 
     /// Returns the value of a required key.
-    pub(in crate::scenario) fn need(&self, key: &str) -> KeyItem<'a> {
+    pub(crate) fn need(&self, key: &str) -> KeyItem<'a> {
         self.get(key).expect("`open` rejects a table that lacks a required key")
     }
 
-    pub(in crate::scenario) fn or<T>(&self, key: &str, default: T, read: impl FnOnce(&KeyItem<'a>) -> Read<T>) -> Read<T> {
+    pub(crate) fn or<T>(&self, key: &str, default: T, read: impl FnOnce(&KeyItem<'a>) -> Read<T>) -> Read<T> {
         self.get(key).map_or(Ok(default), |item| read(&item))
     }
 
-    pub(in crate::scenario) fn tables(&self, key: &str, spec: &'static TableSpec) -> Read<Vec<ReadTable<'a>>> {
+    pub(crate) fn tables(&self, key: &str, spec: &'static TableSpec) -> Read<Vec<ReadTable<'a>>> {
         self.or(key, Vec::new(), |item| item.tables(spec))
     }
 
     /// Asserts that the parser has read every key in the table's specification.
-    pub(in crate::scenario) fn close(&self) {
+    pub(crate) fn close(&self) {
         for (index, key) in self.spec.keys.iter().enumerate() {
             assert!(self.used.get() & 1 << index != 0, "the parser ignores the key `{}` of {}", key.name, self.spec.title);
         }
     }
 }
 
-pub(in crate::scenario) fn parse<'a>(source: SourceText<'a>) -> Read<Spanned<DeTable<'a>>> {
+pub(crate) fn parse<'a>(source: SourceText<'a>) -> Read<Spanned<DeTable<'a>>> {
     DeTable::parse(source.text).map_err(|error| syntax(source, &error))
 }
 
 /// Converts a TOML syntax error to a scenario error.
-pub(in crate::scenario) fn syntax(source: SourceText<'_>, error: &toml::de::Error) -> ScenarioError {
+pub(crate) fn syntax(source: SourceText<'_>, error: &toml::de::Error) -> ScenarioError {
     let span = error.span().unwrap_or(0..0);
     let wrong = source.mistake(&span, format!("invalid TOML: {}", error.message()));
     // Word processors and web pages replace quotes and spaces with characters that look almost identical.

@@ -1,20 +1,20 @@
 //! The tables that define faults: `[[faults]]`, `[chaos]` and `[[choices]]`.
 
-use crate::scenario::format::shape::{Shape, TableSpec, may, must};
-use crate::scenario::reader::disk_faults::{DISK_WORDS, FILE_FORM};
-use crate::scenario::reader::messages::MESSAGE_WORDS;
+use crate::format::shape::{Shape, TableSpec, may, must};
+use crate::reader::disk_faults::{DISK_WORDS, FILE_FORM};
+use crate::reader::messages::MESSAGE_WORDS;
 
 /// The maximum clock drift in parts per million.
-pub(in crate::scenario) const DRIFT_MAX: i64 = 500_000;
-pub(in crate::scenario) const SPEEDUP_MAX: i64 = 64;
-pub(in crate::scenario) const TIMES_MAX: i64 = 1_000_000;
+pub(crate) const DRIFT_MAX: i64 = 500_000;
+pub(crate) const SPEEDUP_MAX: i64 = 64;
+pub(crate) const TIMES_MAX: i64 = 1_000_000;
 
-pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
+pub(crate) const FAULT: TableSpec = TableSpec {
     title: "[[faults]]",
     doc: "A fault, which consists of a trigger, exactly one action and an optional duration.",
     keys: &[
         may("at", Shape::Time, "The time at which the fault fires."),
-        may("after", Shape::Text, crate::scenario::reader::trigger::FORMS),
+        may("after", Shape::Text, crate::reader::trigger::FORMS),
         may("delay-after", Shape::Time, "The delay between the `after` event and the fault. Default: 0s."),
         may("crash", Shape::Side, "Kills these processes. Data already written to disk is not lost."),
         may("power-off", Shape::Side, "Powers off these servers. Data that was not synced is lost."),
@@ -55,7 +55,7 @@ pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
         may("loss", Shape::Table(&SHARE), "Drops a percentage of messages."),
         may("delay", Shape::Table(&SLOW), "Delays messages."),
         may("duplicate", Shape::Table(&SHARE), "Delivers a percentage of requests twice."),
-        may("response", Shape::Text, crate::scenario::reader::answers::FORM).formerly("answer"),
+        may("response", Shape::Text, crate::reader::answers::FORM).formerly("answer"),
         may("clock-jump", Shape::Table(&JUMP), "Moves a process's wall clock forward or backward."),
         may("clock-drift", Shape::Table(&DRIFT), "Changes the rate of a process's clocks."),
         may("disk", Shape::Table(&DISK_FAULT), "Injects disk failures."),
@@ -106,7 +106,7 @@ pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const SHARE: TableSpec = TableSpec {
+pub(crate) const SHARE: TableSpec = TableSpec {
     title: "`loss` or `duplicate`",
     doc: "The messages that the fault affects, selected by sender, receiver and percentage.",
     keys: &[
@@ -118,7 +118,7 @@ pub(in crate::scenario) const SHARE: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const SLOW: TableSpec = TableSpec {
+pub(crate) const SLOW: TableSpec = TableSpec {
     title: "`delay`",
     doc: "A delay for messages, which are selected by sender and receiver.",
     keys: &[
@@ -135,7 +135,7 @@ pub(in crate::scenario) const SLOW: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const JUMP: TableSpec = TableSpec {
+pub(crate) const JUMP: TableSpec = TableSpec {
     title: "`clock-jump`",
     doc: "A sudden change of a process's wall clock.",
     keys: &[
@@ -144,7 +144,7 @@ pub(in crate::scenario) const JUMP: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const DRIFT: TableSpec = TableSpec {
+pub(crate) const DRIFT: TableSpec = TableSpec {
     title: "`clock-drift`",
     doc: "Makes a process's clocks run too fast or too slow.",
     keys: &[
@@ -157,7 +157,7 @@ pub(in crate::scenario) const DRIFT: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const DISK_FAULT: TableSpec = TableSpec {
+pub(crate) const DISK_FAULT: TableSpec = TableSpec {
     title: "`disk`",
     doc: "A disk failure on one or more servers.",
     keys: &[
@@ -174,7 +174,7 @@ pub(in crate::scenario) const DISK_FAULT: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const UPGRADE: TableSpec = TableSpec {
+pub(crate) const UPGRADE: TableSpec = TableSpec {
     title: "`rolling-upgrade`",
     doc: "The release to install, and the servers that get it.",
     keys: &[
@@ -183,13 +183,13 @@ pub(in crate::scenario) const UPGRADE: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const LOSE_FILE: TableSpec = TableSpec {
+pub(crate) const LOSE_FILE: TableSpec = TableSpec {
     title: "`lose-file`",
     doc: "The files to delete from a server's disk before the server restarts.",
     keys: &[must("of", Shape::Target, "The server that loses the files."), must("file", Shape::Text, FILE_FORM)],
 };
 
-pub(in crate::scenario) const CHAOS: TableSpec = TableSpec {
+pub(crate) const CHAOS: TableSpec = TableSpec {
     title: "[chaos]",
     doc: "Random faults, limited to those that Kafka is designed to tolerate.",
     keys: &[
@@ -199,7 +199,7 @@ pub(in crate::scenario) const CHAOS: TableSpec = TableSpec {
         must("lasts", Shape::Pair(&Shape::Time), "The minimum and maximum duration of a fault."),
         must(
             "kinds",
-            Shape::List(&Shape::Words(crate::scenario::CHAOS_KINDS)),
+            Shape::List(&Shape::Words(crate::CHAOS_KINDS)),
             "The kinds of fault to choose from. A kind that is listed twice is chosen twice as often.",
         ),
         may(
@@ -230,7 +230,7 @@ pub(in crate::scenario) const CHAOS: TableSpec = TableSpec {
         ),
         may(
             "aim",
-            Shape::List(&Shape::Words(crate::scenario::CriticalEvent::WORDS)),
+            Shape::List(&Shape::Words(crate::CriticalEvent::WORDS)),
             "The classes of event that two thirds of the faults follow within 20ms. Such a fault hits the process of the event \
              or its last peer. Default: no fault is aimed.",
         ),
@@ -242,7 +242,7 @@ pub(in crate::scenario) const CHAOS: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const CHOICE: TableSpec = TableSpec {
+pub(crate) const CHOICE: TableSpec = TableSpec {
     title: "[[choices]]",
     doc: "A random choice with a fixed outcome.",
     keys: &[must(

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::controller::CLUSTER_PARTITIONS_MAX;
-use crate::scenario::error::Read;
-use crate::scenario::format::document::ReadTable;
-use crate::scenario::parts::model::Scenario;
+use crate::error::Read;
+use crate::format::document::ReadTable;
+use crate::parts::model::Scenario;
+use tribunal_kafka::controller::CLUSTER_PARTITIONS_MAX;
 
 /// The maximum total number of records that all producers may generate through their `load` tables.
 const RECORDS_MAX: u64 = 10_000_000;
@@ -17,9 +17,10 @@ const BYTES_MAX: u64 = 4 << 30;
 /// The maximum number of `[[guide]]` entries. The limit exists because each entry's question is evaluated at every event of a run.
 const MOMENTS_MAX: usize = 1_000;
 /// The maximum number of faults. The trace identifies a random fault by a 15-bit index.
-pub(crate) const FAULTS_MAX: usize = 0x8000;
+#[doc(hidden)]
+pub const FAULTS_MAX: usize = 0x8000;
 
-pub(in crate::scenario) fn check(root: &ReadTable<'_>, scenario: &Scenario) -> Read<()> {
+pub(crate) fn check(root: &ReadTable<'_>, scenario: &Scenario) -> Read<()> {
     let refuse = |key: &str, what: String, help: &str| {
         let item = root.get(key);
         let wrong = item.map_or_else(|| root.bad(what.clone()), |item| item.bad(what.clone()));

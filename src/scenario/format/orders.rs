@@ -1,16 +1,18 @@
 //! Formats the admin commands and permissions of random faults in the syntax of a scenario file.
 
-use crate::context::{Command, GroupOrder, SeekTo};
-use crate::ids::{BrokerId, VoterKey};
-use crate::protocol::{ConfigResource, NamedPartition, Request};
-use crate::security::{Acl, ResourceKind, WILDCARD};
-use crate::time::Duration;
+use tribunal_model::context::{Command, GroupOrder, SeekTo};
+use tribunal_model::ids::{BrokerId, VoterKey};
+use tribunal_model::protocol::{ConfigResource, NamedPartition, Request};
+use tribunal_model::security::{Acl, ResourceKind, WILDCARD};
+use tribunal_model::time::Duration;
 
 /// The timeout in the request of an admin command that is a fault, whether random or scripted.
-pub(crate) const ORDER_TIMEOUT: Duration = Duration::from_secs(3);
+#[doc(hidden)]
+pub const ORDER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Returns the `admin` value that sends `command`, or `None` if random faults never send such a command.
-pub(crate) fn order_text(command: &Command) -> Option<String> {
+#[doc(hidden)]
+pub fn order_text(command: &Command) -> Option<String> {
     match command {
         Command::Ask(request) => request_text(request),
         Command::CreateTopics(request) => {
@@ -64,7 +66,8 @@ fn request_text(request: &Request) -> Option<String> {
 }
 
 /// Returns the `revoke` value that names `acl`, such as `shop write topic orders`.
-pub(crate) fn permission_text(acl: &Acl) -> String {
+#[doc(hidden)]
+pub fn permission_text(acl: &Acl) -> String {
     let user = acl.principal.split_once(':').map_or(acl.principal.as_str(), |(_, user)| user);
     let star = if acl.is_prefixed { WILDCARD } else { "" };
     let name = if acl.kind == ResourceKind::Cluster { String::new() } else { format!(" {}{star}", acl.name) };

@@ -8,7 +8,7 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::config::known::{HIDDEN, is_password};
+use tribunal_model::config::known::{HIDDEN, is_password};
 
 /// The keys whose values are tables of configuration keys or settings.
 const SETTING_TABLES: [&str; 3] = ["config", "set", "try"];
@@ -17,13 +17,14 @@ const SETTING_TABLES: [&str; 3] = ["config", "set", "try"];
 type Replacement = (Range<usize>, String);
 
 /// Returns a scenario's text with its passwords hidden. Text that is not valid TOML is returned unchanged.
-pub(crate) fn without_passwords(text: String) -> String {
+#[doc(hidden)]
+pub fn without_passwords(text: String) -> String {
     let hidden = DeTable::parse(&text).ok().and_then(|document| hide_passwords(&text, document.get_ref()));
     hidden.unwrap_or(text)
 }
 
 /// Returns the text of `document` with its passwords hidden, or `None` if there is nothing to hide.
-pub(in crate::scenario) fn hide_passwords(text: &str, document: &DeTable<'_>) -> Option<String> {
+pub(crate) fn hide_passwords(text: &str, document: &DeTable<'_>) -> Option<String> {
     let mut found = Vec::new();
     search_table("", document, &mut found);
     if found.is_empty() {

@@ -1,9 +1,9 @@
 //! The tables that define locations: `[[regions]]` and `[line]`.
 
-use crate::scenario::format::shape::{Shape, TableSpec, may, must};
-use crate::scenario::format::tables::NAME;
+use crate::format::shape::{Shape, TableSpec, may, must};
+use crate::format::tables::NAME;
 
-pub(in crate::scenario) const REGION: TableSpec = TableSpec {
+pub(crate) const REGION: TableSpec = TableSpec {
     title: "[[regions]]",
     doc: "A group of servers and clients that are located close together. The region's name serves as their rack name \
      and can be used as a fault target.",
@@ -19,7 +19,7 @@ pub(in crate::scenario) const REGION: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const LINE: TableSpec = TableSpec {
+pub(crate) const LINE: TableSpec = TableSpec {
     title: "[line]",
     doc: "The network link to the other cluster when two clusters run together, as in `tribunal serve west.toml \
      east.toml`. Faults can use both cluster names as targets.",

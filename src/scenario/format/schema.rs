@@ -3,9 +3,9 @@
 
 use std::fmt::Write as _;
 
-use crate::config::{Key, Owner};
-use crate::scenario::format::shape::{KeySpec, Shape, TableSpec};
-use crate::scenario::format::tables::SCENARIO;
+use crate::format::shape::{KeySpec, Shape, TableSpec};
+use crate::format::tables::SCENARIO;
+use tribunal_model::config::{Key, Owner};
 
 /// Returns the JSON Schema of scenario files.
 #[must_use]
@@ -120,7 +120,7 @@ fn value(shape: Shape) -> Json {
         Shape::Side => object([("anyOf", Json::List(vec![kind("string"), value(Shape::List(&Shape::Target))]))]),
         Shape::Words(words) => object([("enum", Json::List(words.iter().map(|word| text(word)).collect()))]),
         Shape::Release => {
-            let series = crate::config::Release::WORDS.join("|").replace('.', r"\.");
+            let series = tribunal_model::config::Release::WORDS.join("|").replace('.', r"\.");
             object([("type", text("string")), ("pattern", text(&format!(r"^({series})(\.[0-9]+)?$")))])
         }
         Shape::Size => object([("type", Json::List(vec![text("string"), text("integer")]))]),
@@ -147,7 +147,7 @@ fn value(shape: Shape) -> Json {
         Shape::Either(shapes) => object([("anyOf", Json::List(shapes.iter().map(|shape| value(*shape)).collect()))]),
         Shape::Config(owner) => config(owner),
         Shape::Counts => {
-            let names = crate::scenario::reader::counts::names().iter().map(|name| text(name)).collect();
+            let names = crate::reader::counts::names().iter().map(|name| text(name)).collect();
             object([
                 ("type", text("object")),
                 ("propertyNames", object([("enum", Json::List(names))])),

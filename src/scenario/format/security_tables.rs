@@ -1,15 +1,15 @@
 //! The tables that configure security: `[[users]]` and `[[certificates]]`.
 
-use crate::scenario::format::shape::{KeySpec, Shape, TableSpec, may, must};
+use crate::format::shape::{KeySpec, Shape, TableSpec, may, must};
 
 /// The value type for a list of ACLs. In a `--set` option, the ACLs are written as one semicolon-separated string.
 const RIGHTS: Shape = Shape::Either(&[Shape::Text, Shape::List(&Shape::Text)]);
 
 /// The `user` key, which every kind of client table has.
-pub(in crate::scenario) const CLIENT_USER: KeySpec =
+pub(crate) const CLIENT_USER: KeySpec =
     may("user", Shape::Text, "The client's user name, which must be defined in [[users]]. Default: ANONYMOUS.");
 
-pub(in crate::scenario) const USER: TableSpec = TableSpec {
+pub(crate) const USER: TableSpec = TableSpec {
     title: "[[users]]",
     doc: "A user and the user's permissions. Defining any user enables the cluster's authorizer.",
     keys: &[
@@ -47,7 +47,7 @@ pub(in crate::scenario) const USER: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const CERTIFICATE: TableSpec = TableSpec {
+pub(crate) const CERTIFICATE: TableSpec = TableSpec {
     title: "[[certificates]]",
     doc: "The validity period of a certificate. When a connection is established, each side checks the peer's \
      certificate against its own clock.",

@@ -3,13 +3,13 @@
 
 use toml::de::DeValue;
 
-use crate::config::{Owner, Release, nearest};
-use crate::scenario::error::Read;
-use crate::scenario::format::document::KeyItem;
-use crate::scenario::reader::amount;
+use crate::error::Read;
+use crate::format::document::KeyItem;
+use crate::reader::amount;
+use tribunal_model::config::{Owner, Release, nearest};
 
 #[derive(Clone, Copy, Debug)]
-pub(in crate::scenario) enum Shape {
+pub(crate) enum Shape {
     Text,
     Words(&'static [&'static str]),
     /// The name of a Kafka release, with or without its patch number.
@@ -50,7 +50,7 @@ pub(in crate::scenario) enum Shape {
 }
 
 #[derive(Debug)]
-pub(in crate::scenario) struct TableSpec {
+pub(crate) struct TableSpec {
     /// The table's name in error messages, such as `[[faults]]`.
     pub title: &'static str,
     /// The description used in the schema and in error messages.
@@ -59,7 +59,7 @@ pub(in crate::scenario) struct TableSpec {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(in crate::scenario) struct KeySpec {
+pub(crate) struct KeySpec {
     pub name: &'static str,
     pub shape: Shape,
     pub is_required: bool,
@@ -70,29 +70,29 @@ pub(in crate::scenario) struct KeySpec {
 }
 
 impl KeySpec {
-    pub(in crate::scenario) const fn formerly(self, name: &'static str) -> Self {
+    pub(crate) const fn formerly(self, name: &'static str) -> Self {
         Self { former_name: Some(name), ..self }
     }
 
     /// Returns whether `name` is the current or the former name of the key.
-    pub(in crate::scenario) fn is_named(&self, name: &str) -> bool {
+    pub(crate) fn is_named(&self, name: &str) -> bool {
         self.name == name || self.former_name == Some(name)
     }
 }
 
 /// Defines an optional key.
-pub(in crate::scenario) const fn may(name: &'static str, shape: Shape, doc: &'static str) -> KeySpec {
+pub(crate) const fn may(name: &'static str, shape: Shape, doc: &'static str) -> KeySpec {
     KeySpec { name, shape, is_required: false, doc, former_name: None }
 }
 
 /// Defines a required key.
-pub(in crate::scenario) const fn must(name: &'static str, shape: Shape, doc: &'static str) -> KeySpec {
+pub(crate) const fn must(name: &'static str, shape: Shape, doc: &'static str) -> KeySpec {
     KeySpec { name, shape, is_required: true, doc, former_name: None }
 }
 
 impl Shape {
     /// Describes the expected value type, for use in error messages.
-    pub(in crate::scenario) fn wanted(self) -> String {
+    pub(crate) fn wanted(self) -> String {
         match self {
             Self::Text => "a string".to_owned(),
             Self::Words(words) => listed(words),
@@ -118,7 +118,7 @@ impl Shape {
 
     /// Returns whether `value` has the TOML type that this `Shape` expects. This method also determines which alternative of
     /// `Either` applies.
-    pub(in crate::scenario) fn is_type_of(self, value: &DeValue<'_>) -> bool {
+    pub(crate) fn is_type_of(self, value: &DeValue<'_>) -> bool {
         match self {
             Self::Size => matches!(value, DeValue::String(_) | DeValue::Integer(_)),
             Self::Text | Self::Words(_) | Self::Release | Self::Time | Self::Shift | Self::Target => {
@@ -135,7 +135,7 @@ impl Shape {
     }
 
     /// Returns an error if `item` does not match this `Shape`. The keys of a table are checked later, when the table is opened.
-    pub(in crate::scenario) fn check(self, item: &KeyItem<'_>) -> Read<()> {
+    pub(crate) fn check(self, item: &KeyItem<'_>) -> Read<()> {
         if !self.is_type_of(item.value) {
             return Err(item.wrong_type(&self.wanted()));
         }

@@ -1,32 +1,32 @@
 //! The tables of the scenario format and their keys. The parser rejects any key that is not defined here, and the JSON Schema is
 //! generated from these definitions.
 
-use crate::config::{Owner, Variants};
-use crate::ids::{BrokerId, BrokerSet};
-use crate::scenario::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
-use crate::scenario::format::fault_tables::{CHAOS, CHOICE, DRIFT_MAX, FAULT};
-use crate::scenario::format::region_tables::{LINE, REGION};
-use crate::scenario::format::security_tables::{CERTIFICATE, USER};
-use crate::scenario::format::shape::{KeySpec, Shape, TableSpec, may, must};
-use crate::scenario::reader::expect::CHECKS;
-use crate::scenario::reader::guide::GUIDE;
-use crate::scenario::reader::lesson::LESSON;
+use crate::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
+use crate::format::fault_tables::{CHAOS, CHOICE, DRIFT_MAX, FAULT};
+use crate::format::region_tables::{LINE, REGION};
+use crate::format::security_tables::{CERTIFICATE, USER};
+use crate::format::shape::{KeySpec, Shape, TableSpec, may, must};
+use crate::reader::expect::CHECKS;
+use crate::reader::guide::GUIDE;
+use crate::reader::lesson::LESSON;
+use tribunal_model::config::{Owner, Variants};
+use tribunal_model::ids::{BrokerId, BrokerSet};
 
 /// The maximum number of partitions in a topic.
-pub(in crate::scenario) const PARTITIONS_MAX: i64 = 10_000;
+pub(crate) const PARTITIONS_MAX: i64 = 10_000;
 /// The maximum number of voters. More voters would slow the quorum down while adding little fault tolerance.
 const VOTERS_MAX: i64 = 7;
-pub(in crate::scenario) const NAME: Shape = Shape::Text;
+pub(crate) const NAME: Shape = Shape::Text;
 const TIMES: Shape = Shape::Pair(&Shape::Time);
 /// The latest edition of the scenario format.
-pub(in crate::scenario) const EDITION_MAX: i64 = 2;
+pub(crate) const EDITION_MAX: i64 = 2;
 const COUNTS: &str = "The expected counts, such as { elections = \"<= 2\" }.";
 const CHECK_NAMES: Shape = Shape::List(&Shape::Words(CHECKS));
-const ALLOWANCES: Shape = Shape::List(&Shape::Words(&crate::scenario::Allowance::NAMES));
+const ALLOWANCES: Shape = Shape::List(&Shape::Words(&crate::Allowance::NAMES));
 const ALLOW: &str = "The kinds of problems that do not fail the run.";
 const HOLDS: &str = "The checks that must pass even though the settings do not guarantee them.";
 
-pub(in crate::scenario) const VARY: TableSpec = TableSpec {
+pub(crate) const VARY: TableSpec = TableSpec {
     title: "[[vary]]",
     doc: "A setting whose value is chosen randomly for each seed.",
     keys: &[
@@ -42,7 +42,7 @@ pub(in crate::scenario) const VARY: TableSpec = TableSpec {
 
 const VALUE: Shape = Shape::Either(&[Shape::Text, Shape::Truth, Shape::Whole(i64::MIN, i64::MAX), Shape::Percent]);
 
-pub(in crate::scenario) const SCENARIO: TableSpec = TableSpec {
+pub(crate) const SCENARIO: TableSpec = TableSpec {
     title: "the scenario",
     doc: "A Tribunal scenario, which describes a cluster, its clients, the faults to inject and the expected result.",
     keys: &[
@@ -53,7 +53,7 @@ pub(in crate::scenario) const SCENARIO: TableSpec = TableSpec {
             "The edition of the file format. In edition 2, producers are idempotent by default, as in Kafka. In edition \
              1, which is the default for older files, producers must enable idempotence explicitly.",
         ),
-        may("kind", Shape::Words(crate::scenario::KINDS), "The purpose of the scenario. Default: `story`."),
+        may("kind", Shape::Words(crate::KINDS), "The purpose of the scenario. Default: `story`."),
         may("story", Shape::Text, "A description of what happens, in one or two sentences."),
         may("fixed-by", Shape::Text, "The configuration or Kafka version that prevents the failure."),
         may("sources", Shape::List(&Shape::Text), "References such as KIPs, issues and papers."),
@@ -112,7 +112,7 @@ pub(in crate::scenario) const SCENARIO: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const CLUSTER: TableSpec = TableSpec {
+pub(crate) const CLUSTER: TableSpec = TableSpec {
     title: "[cluster]",
     doc: "The brokers and controllers.",
     keys: &[
@@ -160,7 +160,7 @@ pub(in crate::scenario) const CLUSTER: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const SERVER: TableSpec = TableSpec {
+pub(crate) const SERVER: TableSpec = TableSpec {
     title: "[[servers]]",
     doc: "The settings for an individual server.",
     keys: &[
@@ -175,7 +175,7 @@ pub(in crate::scenario) const SERVER: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const VARIANTS: TableSpec =
+pub(crate) const VARIANTS: TableSpec =
     TableSpec { title: "[variants]", doc: "Switches that select the behavior of older Kafka releases.", keys: &VARIANT_KEYS };
 
 #[allow(clippy::indexing_slicing, reason = "this is evaluated at compile time, where an out-of-bounds index is a compile error")]
@@ -190,7 +190,7 @@ const VARIANT_KEYS: [KeySpec; Variants::ALL.len()] = {
     keys
 };
 
-pub(in crate::scenario) const NETWORK: TableSpec = TableSpec {
+pub(crate) const NETWORK: TableSpec = TableSpec {
     title: "[network]",
     doc: "The network latency.",
     keys: &[
@@ -200,7 +200,7 @@ pub(in crate::scenario) const NETWORK: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const BETWEEN: TableSpec = TableSpec {
+pub(crate) const BETWEEN: TableSpec = TableSpec {
     title: "`between`",
     doc: "The latency of messages between two racks, in both directions.",
     keys: &[
@@ -210,7 +210,7 @@ pub(in crate::scenario) const BETWEEN: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const DISK: TableSpec = TableSpec {
+pub(crate) const DISK: TableSpec = TableSpec {
     title: "[disk]",
     doc: "The latency of disk operations. Each kind of operation has a minimum and a maximum latency, and a fixed \
      latency that is used when `randomness = \"none\"`.",
@@ -224,7 +224,7 @@ pub(in crate::scenario) const DISK: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const TOPIC: TableSpec = TableSpec {
+pub(crate) const TOPIC: TableSpec = TableSpec {
     title: "[[topics]]",
     doc: "A topic that is created at the start of the run.",
     keys: &[
@@ -240,16 +240,13 @@ pub(in crate::scenario) const TOPIC: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const ADMIN: TableSpec = TableSpec {
+pub(crate) const ADMIN: TableSpec = TableSpec {
     title: "[[admin]]",
     doc: "An admin command that an operator runs.",
-    keys: &[
-        must("at", Shape::Time, "The time at which the command runs."),
-        must("do", Shape::Text, crate::scenario::reader::admin::FORMS),
-    ],
+    keys: &[must("at", Shape::Time, "The time at which the command runs."), must("do", Shape::Text, crate::reader::admin::FORMS)],
 };
 
-pub(in crate::scenario) const CLOCK: TableSpec = TableSpec {
+pub(crate) const CLOCK: TableSpec = TableSpec {
     title: "[[clocks]]",
     doc: "A clock that is skewed or drifting from the start of the run.",
     keys: &[
@@ -263,7 +260,7 @@ pub(in crate::scenario) const CLOCK: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const EXPECT: TableSpec = TableSpec {
+pub(crate) const EXPECT: TableSpec = TableSpec {
     title: "[expect]",
     doc: "The expected result. Every check that affects the verdict must pass unless it is listed here.",
     keys: &[
@@ -275,7 +272,7 @@ pub(in crate::scenario) const EXPECT: TableSpec = TableSpec {
     ],
 };
 
-pub(in crate::scenario) const RULE: TableSpec = TableSpec {
+pub(crate) const RULE: TableSpec = TableSpec {
     title: "[[rules]]",
     doc: "An alternative version of the scenario, with different settings and its own expected result.",
     keys: &[

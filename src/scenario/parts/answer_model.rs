@@ -1,7 +1,7 @@
 //! The data types that describe a response fault and the requests that it matches.
 
-use crate::error::ErrorCode;
-use crate::time::Duration;
+use tribunal_model::error::ErrorCode;
+use tribunal_model::time::Duration;
 
 /// A fault that affects the responses that brokers send to clients.
 #[derive(Clone, Debug, PartialEq, Eq)]

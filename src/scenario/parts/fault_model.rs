@@ -1,13 +1,13 @@
 //! The data types for scripted faults, their targets and triggers, and random faults.
 
-use crate::config::Release;
-use crate::context::Command;
-use crate::event::{ApiKey, CrashKind, DiskFault, GroupState};
-use crate::files::FileName;
-use crate::ids::{BrokerId, BrokerSet, LogDirectory, PartitionIndex, ProcessId};
-use crate::scenario::parts::answer_model::AnswerSpec;
-use crate::scenario::parts::security_model::SecurityFault;
-use crate::time::{Duration, Instant};
+use crate::parts::answer_model::AnswerSpec;
+use crate::parts::security_model::SecurityFault;
+use tribunal_model::config::Release;
+use tribunal_model::context::Command;
+use tribunal_model::event::{ApiKey, CrashKind, DiskFault, GroupState};
+use tribunal_model::files::FileName;
+use tribunal_model::ids::{BrokerId, BrokerSet, LogDirectory, PartitionIndex, ProcessId};
+use tribunal_model::time::{Duration, Instant};
 
 /// A scripted fault.
 #[derive(Clone, Debug, PartialEq)]
@@ -402,4 +402,50 @@ pub enum ChaosKind {
     ResetOffsets,
     /// A group member is closed and restarts with the other `group.protocol`.
     ChangeProtocol,
+}
+
+impl FaultAction {
+    /// Returns the `from` and `to` targets of a link fault.
+    #[doc(hidden)]
+    pub fn sides(&self) -> Option<(&[Target], &[Target])> {
+        match self {
+            Self::Cut { from, to, .. }
+            | Self::Loss { from, to, .. }
+            | Self::Delay { from, to, .. }
+            | Self::Flap { from, to, .. }
+            | Self::Jitter { from, to, .. }
+            | Self::ForgetConnections { from, to, .. }
+            | Self::Duplicate { from, to, .. } => Some((from, to)),
+            _ => None,
+        }
+    }
+
+    /// Returns the targets whose processes this action affects directly. The list is empty for a link fault.
+    #[doc(hidden)]
+    pub fn victims(&self) -> &[Target] {
+        match self {
+            Self::Crash { targets, .. }
+            | Self::ShutDown { targets }
+            | Self::RollingRestart { targets, .. }
+            | Self::Restart { targets }
+            | Self::Pause { targets }
+            | Self::SwitchProtocol { targets }
+            | Self::Upgrade { targets, .. }
+            | Self::DiskCapacity { targets, .. }
+            | Self::Disk { targets, .. } => targets,
+            Self::LoseFile { target, .. } | Self::ClockJump { target, .. } | Self::ClockDrift { target, .. } => {
+                std::slice::from_ref(target)
+            }
+            Self::Cut { .. }
+            | Self::Flap { .. }
+            | Self::Loss { .. }
+            | Self::Delay { .. }
+            | Self::Jitter { .. }
+            | Self::ForgetConnections { .. }
+            | Self::Duplicate { .. }
+            | Self::Order(_)
+            | Self::Security(_)
+            | Self::Answer(_) => &[],
+        }
+    }
 }

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::ids::ProcessId;
-use crate::time::Duration;
+use tribunal_model::ids::ProcessId;
+use tribunal_model::time::Duration;
 
 /// The regions of a scenario and its link to another cluster. Most scenarios have neither.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,10 +1,10 @@
 //! The data types for a lesson's guide, which pauses a run at points called *stops* to give explanations and ask questions.
-//! [`crate::guide`] locates the stops in a run and computes the answers.
+//! `tribunal::guide` locates the stops in a run and computes the answers.
 
-use crate::ids::{BrokerId, Offset, ProcessId};
-use crate::protocol::NamedPartition;
-use crate::scenario::parts::fault_model::When;
-use crate::time::Instant;
+use crate::parts::fault_model::When;
+use tribunal_model::ids::{BrokerId, Offset, ProcessId};
+use tribunal_model::protocol::NamedPartition;
+use tribunal_model::time::Instant;
 
 /// A point at which a lesson's guide pauses the run.
 #[derive(Clone, Debug, PartialEq)]

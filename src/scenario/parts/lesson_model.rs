@@ -1,6 +1,6 @@
 //! The data types for `[lesson]`, which gives a scenario a title and selects what the Flow view shows.
 
-use crate::ids::PartitionIndex;
+use tribunal_model::ids::PartitionIndex;
 
 /// The presentation of a scenario. No field affects a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -9,11 +9,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::event::{CrashKind, DiskFault};
-use crate::ids::ProcessId;
-use crate::scenario::{FaultAction, FileKind, FileSpec, Role, Scenario, Target, When};
+use crate::{FaultAction, FileKind, FileSpec, Role, Scenario, Target, When};
+use tribunal_model::event::{CrashKind, DiskFault};
+use tribunal_model::ids::ProcessId;
 
-pub(in crate::scenario) fn servers(scenario: &Scenario) -> BTreeSet<ProcessId> {
+pub(crate) fn servers(scenario: &Scenario) -> BTreeSet<ProcessId> {
     let losing =
         scenario.faults.iter().filter(|fault| !matches!(fault.when, When::Bounded(_))).flat_map(|fault| losing(&fault.action));
     losing.flat_map(|target| servers_of(scenario, target)).collect()

@@ -1,25 +1,25 @@
 //! A parsed scenario, with all defaults filled in.
 
-use crate::choice::{Luck, Odds, Pin};
-use crate::client::admin::AdminSetup;
-use crate::client::assignor::{Assign, assign};
-use crate::client::consumer::ConsumerSetup;
-use crate::client::producer::ProducerSetup;
-use crate::client::service::ServiceSetup;
-use crate::config::{BrokerConfig, Profile, Release, TopicConfig, Variants};
-use crate::context::{Command, ConsumedOffsets, NewRecord};
-use crate::event::TransactionCall;
-use crate::ids::ProcessId;
-use crate::protocol::NewTopic;
-use crate::replica::Rules;
-use crate::scenario::parts::allowance::Allowance;
-use crate::scenario::parts::fault_model::{Chaos, FaultSpec};
-use crate::scenario::parts::geography::Geography;
-use crate::scenario::parts::guide_model::MomentSpec;
-use crate::scenario::parts::releases::MixedReleases;
-use crate::scenario::parts::security_model::Security;
-use crate::scenario::parts::strategy::SearchStrategy;
-use crate::time::{Duration, Instant};
+use crate::parts::allowance::Allowance;
+use crate::parts::fault_model::{Chaos, FaultSpec};
+use crate::parts::geography::Geography;
+use crate::parts::guide_model::MomentSpec;
+use crate::parts::releases::MixedReleases;
+use crate::parts::security_model::Security;
+use crate::parts::strategy::SearchStrategy;
+use tribunal_kafka::client::admin::AdminSetup;
+use tribunal_kafka::client::assignor::{Assign, assign};
+use tribunal_kafka::client::consumer::ConsumerSetup;
+use tribunal_kafka::client::producer::ProducerSetup;
+use tribunal_kafka::client::service::ServiceSetup;
+use tribunal_kafka::replica::Rules;
+use tribunal_model::choice::{Luck, Odds, Pin};
+use tribunal_model::config::{BrokerConfig, Profile, Release, TopicConfig, Variants};
+use tribunal_model::context::{Command, ConsumedOffsets, NewRecord};
+use tribunal_model::event::TransactionCall;
+use tribunal_model::ids::ProcessId;
+use tribunal_model::protocol::NewTopic;
+use tribunal_model::time::{Duration, Instant};
 
 /// The complete description of a run, except for its seed.
 ///
@@ -316,7 +316,7 @@ pub struct Expectation {
 /// The expected value of a counter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountSpec {
-    /// The name of the counter in [`crate::check::Counts`], with `-` in place of `_`.
+    /// The name of the counter in [`tribunal_checks::check::Counts`], with `-` in place of `_`.
     pub count: String,
     pub comparison: Comparison,
     pub number: u64,

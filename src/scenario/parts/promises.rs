@@ -3,14 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::check::{Begin, Processing, Promises};
-use crate::client::consumer::ConsumerSetup;
-use crate::config::{IsolationLevel, ProducerConfig, TopicConfig};
-use crate::event::Acks;
-use crate::ids::{ProcessId, Sequence};
-use crate::scenario::parts::losses;
-use crate::scenario::{AnswerSpec, ConsumerSpec, Expectation, FaultAction, ProducerSpec, Promise, Scenario, Tail};
-use crate::time::Duration;
+use crate::parts::losses;
+use crate::{AnswerSpec, ConsumerSpec, Expectation, FaultAction, ProducerSpec, Promise, Scenario, Tail};
+use tribunal_checks::check::{Begin, Processing, Promises};
+use tribunal_kafka::client::consumer::ConsumerSetup;
+use tribunal_model::config::{IsolationLevel, ProducerConfig, TopicConfig};
+use tribunal_model::event::Acks;
+use tribunal_model::ids::{ProcessId, Sequence};
+use tribunal_model::time::Duration;
 
 impl Scenario {
     /// Returns the guarantees that apply under the current settings.

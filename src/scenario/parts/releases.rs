@@ -4,9 +4,9 @@
 //! Kafka does not raise these levels when a server gets a new binary (KIP-778), which is why an upgrade can be rolled back. Every
 //! other difference between releases belongs to the binary, so it applies to each process separately.
 
-use crate::config::{BrokerConfig, Owner, Release, TransactionRules, Variants};
-use crate::ids::ProcessId;
-use crate::scenario::Scenario;
+use crate::Scenario;
+use tribunal_model::config::{BrokerConfig, Owner, Release, TransactionRules, Variants};
+use tribunal_model::ids::ProcessId;
 
 /// The variants that depend on `metadata.version`, `kraft.version` or `eligible.leader.replicas.version`.
 const CLUSTER_WIDE: [&str; 5] = ["isr-eligibility", "elr", "isr-shrink-epoch", "voter-uuid", "voter-changes"];
@@ -18,14 +18,17 @@ pub struct MixedReleases {
     /// The servers that do not start with the cluster's release (`kafka` in `[[servers]]`).
     pub servers: Vec<(ProcessId, Release)>,
     /// The names of the variants that the scenario selects explicitly.
-    pub(crate) explicit_variants: Vec<&'static str>,
+    #[doc(hidden)]
+    pub explicit_variants: Vec<&'static str>,
     /// The server configuration keys that the scenario sets, either for one server or for all servers.
-    pub(crate) explicit_keys: Vec<(Option<ProcessId>, String)>,
+    #[doc(hidden)]
+    pub explicit_keys: Vec<(Option<ProcessId>, String)>,
 }
 
 impl MixedReleases {
     /// Returns the behavior of a process that runs `release` in a cluster with the behavior `cluster`.
-    pub(crate) fn variants(&self, release: Release, cluster: Variants) -> Variants {
+    #[doc(hidden)]
+    pub fn variants(&self, release: Release, cluster: Variants) -> Variants {
         let mut own = release.variants();
         // Only transaction.version 2 is a feature level. The verification of KIP-890 part 1 belongs to the binary.
         if own.transactions == TransactionRules::Version2 && cluster.transactions != TransactionRules::Version2 {
@@ -41,13 +44,15 @@ impl MixedReleases {
 
 impl Scenario {
     /// Returns the release that determines the cluster's `metadata.version`. No server can start with an older release.
-    pub(crate) fn cluster_release(&self) -> Release {
+    #[doc(hidden)]
+    pub fn cluster_release(&self) -> Release {
         self.cluster.release.unwrap_or_else(Release::latest)
     }
 
     /// Returns the behavior that the checks can rely on, which is that of the cluster, unless a client uses an older
     /// transaction protocol. No running server is older than the cluster.
-    pub(crate) fn weakest_variants(&self) -> Variants {
+    #[doc(hidden)]
+    pub fn weakest_variants(&self) -> Variants {
         let producers = self.producers.iter().map(|producer| producer.setup.variants);
         let clients = producers.chain(self.consumers.iter().map(|consumer| consumer.setup.variants));
         let oldest = clients.min_by_key(|variants| variants.level("transactions"));
@@ -58,9 +63,10 @@ impl Scenario {
 
 /// Everything that is needed to start a server with another release.
 #[derive(Clone, Debug)]
-pub(crate) struct ReleaseInstaller {
+#[doc(hidden)]
+pub struct ReleaseInstaller {
     releases: MixedReleases,
-    profile: crate::config::Profile,
+    profile: tribunal_model::config::Profile,
     pub cluster_release: Release,
 }
 

@@ -1,8 +1,8 @@
-//! The data types for users, permissions and certificates. These types never contain passwords (see [`crate::security`]).
+//! The data types for users, permissions and certificates. These types never contain passwords (see [`tribunal_model::security`]).
 
-use crate::ids::ProcessId;
-use crate::security::{ANONYMOUS, Acl, WILDCARD};
-use crate::time::Duration;
+use tribunal_model::ids::ProcessId;
+use tribunal_model::security::{ANONYMOUS, Acl, WILDCARD};
+use tribunal_model::time::Duration;
 
 /// The users of a scenario, the identities of its clients and the validity periods of its certificates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,7 +35,8 @@ impl UserSpec {
 
 /// The settings of a user who authenticates with OAuth bearer tokens.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct TokenSpec {
+#[doc(hidden)]
+pub struct TokenSpec {
     pub user: String,
     pub lifetime: Duration,
     /// Whether the user's clients request a new token before the current token expires.

@@ -1,8 +1,8 @@
 //! The options of `[chaos]` that help a search to find bugs sooner, and the part of them that each seed decides.
 
-use crate::scenario::parts::model::Scenario;
-use crate::scenario::reader::vary::next;
-use crate::time::{Duration, Instant};
+use crate::parts::model::Scenario;
+use crate::reader::vary::next;
+use tribunal_model::time::{Duration, Instant};
 
 /// With `tail = "short"`, the seeds that are divisible by this number run the quiet period.
 const TAIL_EVERY: u64 = 5;
@@ -23,7 +23,8 @@ pub struct SearchStrategy {
     /// The number of times that a seed can halve the duration of the faults and the interval between them (`speedup`).
     pub halvings: u32,
     /// Whether a seed has already shortened the run or its faults.
-    pub(crate) is_drawn: bool,
+    #[doc(hidden)]
+    pub is_drawn: bool,
 }
 
 /// Whether a run continues until its `duration` after the random faults have ended. That quiet period is the run's *tail*.
@@ -48,7 +49,7 @@ macro_rules! critical_events {
         impl CriticalEvent {
             pub const ALL: &[Self] = &[$(Self::$event),*];
             /// The valid entries of `aim`.
-            pub(in crate::scenario) const WORDS: &[&str] = &["all", $($word),*];
+            pub(crate) const WORDS: &[&str] = &["all", $($word),*];
 
             /// Returns the name of this class in the `aim` list of `[chaos]`.
             #[must_use]
@@ -108,12 +109,12 @@ impl Scenario {
     }
 
     /// Returns whether [`Scenario::apply_strategy`] has anything to decide.
-    pub(in crate::scenario) fn has_seeded_strategy(&self) -> bool {
+    pub(crate) fn has_seeded_strategy(&self) -> bool {
         self.strategy.tail == Tail::Short || self.strategy.halvings > 0
     }
 
     /// Shortens the run and its random faults as `seed` decides.
-    pub(in crate::scenario) fn apply_strategy(&mut self, seed: u64) {
+    pub(crate) fn apply_strategy(&mut self, seed: u64) {
         self.strategy.tail = if self.skips_tail(seed) { Tail::Skipped } else { Tail::Full };
         if self.strategy.tail == Tail::Skipped {
             self.duration = self.duration.min(self.short_duration());

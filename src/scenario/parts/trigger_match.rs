@@ -3,14 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::event::{ClientFact, ControllerFact, Fact, GroupFact, GroupState, LogFact, RaftFact, ReplicaFact};
-use crate::ids::{Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
-use crate::scenario::parts::fault_model::{ClientAction, Trigger};
-use crate::time::Instant;
+use crate::parts::fault_model::{ClientAction, Trigger};
+use tribunal_model::event::{ClientFact, ControllerFact, Fact, GroupFact, GroupState, LogFact, RaftFact, ReplicaFact};
+use tribunal_model::ids::{Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
+use tribunal_model::time::Instant;
 
 /// A client action that a trigger can count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct CountedAction {
+#[doc(hidden)]
+pub struct CountedAction {
     pub action: ClientAction,
     /// The number of times that the client has performed the action so far.
     pub count: u32,
@@ -18,7 +19,8 @@ pub(crate) struct CountedAction {
 
 /// The number of times that one client has performed each countable action.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct ActionCounter {
+#[doc(hidden)]
+pub struct ActionCounter {
     acknowledged: u32,
     polls: u32,
     processed: u32,
@@ -29,7 +31,8 @@ pub(crate) struct ActionCounter {
 impl ActionCounter {
     /// Returns the action that a client event reports, and increments the counter for that action. Returns `None` if triggers do
     /// not count this type of event.
-    pub(crate) fn count(&mut self, at: Instant, fact: &ClientFact) -> Option<CountedAction> {
+    #[doc(hidden)]
+    pub fn count(&mut self, at: Instant, fact: &ClientFact) -> Option<CountedAction> {
         let action = match fact {
             ClientFact::SendAcknowledged { .. } => ClientAction::Acknowledge,
             ClientFact::PollReturned { .. } => ClientAction::Poll,
@@ -55,7 +58,8 @@ impl ActionCounter {
 
 /// Tracks the number of committed records in each topic of a run.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct RecordCounter {
+#[doc(hidden)]
+pub struct RecordCounter {
     /// The maximum high watermark reported so far for each partition. A newly elected leader may start with a lower
     /// high watermark.
     ends: BTreeMap<TopicPartition, Offset>,
@@ -64,7 +68,8 @@ pub(crate) struct RecordCounter {
 }
 
 impl RecordCounter {
-    pub(crate) fn follow(&mut self, fact: &Fact) {
+    #[doc(hidden)]
+    pub fn follow(&mut self, fact: &Fact) {
         match fact {
             Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, new, .. }) => {
                 let end = self.ends.entry(*partition).or_default();
@@ -92,7 +97,8 @@ impl Trigger {
     ///
     /// If the event reports a client action, the `done` argument contains that action. The `records` counter must have observed all
     /// events up to and including this event. The `named` callback looks up a partition by its topic name.
-    pub(crate) fn is_met(
+    #[doc(hidden)]
+    pub fn is_met(
         &self,
         process: ProcessId,
         done: Option<CountedAction>,

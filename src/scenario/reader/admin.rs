@@ -5,30 +5,30 @@
 
 use std::sync::Arc;
 
-use crate::config::{Lookup, Owner, Variants, nearest};
-use crate::context::{Command, GroupOrder, SeekTo, TransactionOrder};
-use crate::ids::{
+use crate::changes::settings::{Given, configure};
+use crate::error::Read;
+use crate::format::document::{KeyItem, ReadTable};
+use crate::format::tables::ADMIN;
+use crate::parts::model::Cluster;
+use crate::reader::amount;
+use crate::reader::named::NamedList;
+use crate::reader::topics::{created, topic_name};
+use tribunal_model::config::{Lookup, Owner, Variants, nearest};
+use tribunal_model::context::{Command, GroupOrder, SeekTo, TransactionOrder};
+use tribunal_model::ids::{
     BrokerId, BrokerSet, DirectoryId, Offset, PartitionIndex, ProcessId, ProducerEpoch, ProducerId, ProducerIdentity, VoterKey,
 };
-use crate::protocol::{
+use tribunal_model::protocol::{
     AddRaftVoterRequest, AlterPartitionReassignmentsRequest, ConfigChange, ConfigResource, CreatePartitionsRequest,
     CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest, DescribeQuorumRequest, ElectLeadersRequest, ElectionType,
     IncrementalAlterConfigsRequest, MetadataRequest, MorePartitions, NamedPartition, NewTopic, Reassignment,
     RemoveRaftVoterRequest, Request, UpdateFeaturesRequest,
 };
-use crate::protocol::{QuotaEntity, QuotaName};
-use crate::scenario::changes::settings::{Given, configure};
-use crate::scenario::error::Read;
-use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::format::tables::ADMIN;
-use crate::scenario::parts::model::Cluster;
-use crate::scenario::reader::amount;
-use crate::scenario::reader::named::NamedList;
-use crate::scenario::reader::topics::{created, topic_name};
-use crate::time::{Duration, Instant, Timestamp};
+use tribunal_model::protocol::{QuotaEntity, QuotaName};
+use tribunal_model::time::{Duration, Instant, Timestamp};
 
 /// The syntax of every command, for the schema.
-pub(in crate::scenario) const FORMS: &str = "The command to run, in one of these forms: \
+pub(crate) const FORMS: &str = "The command to run, in one of these forms: \
     `create-topic NAME partitions=2 replication-factor=3 KEY=VALUE`, `describe-topic NAME`, \
     `delete-topic NAME`, `create-partitions NAME COUNT`, `reassign NAME-0 to 2,3,4`, `cancel-reassignment NAME-0`, \
     `elect-preferred NAME-0` or `all`, `elect-unclean NAME-0`, `set topic NAME KEY=VALUE`, `set broker b1 KEY=VALUE`, \
@@ -79,7 +79,7 @@ const COMMANDS: [(&str, &str); 35] = [
 ];
 
 /// Parses `[[admin]]`. `end` is the time at which the run ends.
-pub(in crate::scenario) fn admin(
+pub(crate) fn admin(
     root: &ReadTable<'_>,
     cluster: &Cluster,
     request_timeout: Duration,
@@ -93,7 +93,7 @@ pub(in crate::scenario) fn admin(
             return Err(item.bad(format!(
                 "`at` is {}, but the run ends at {}s",
                 item.written(),
-                crate::scenario::reader::scope::seconds(end)
+                crate::reader::scope::seconds(end)
             )));
         }
         commands.push((at, command(&table.need("do"), cluster, request_timeout)?));
@@ -103,13 +103,13 @@ pub(in crate::scenario) fn admin(
 }
 
 /// Parses one admin command. `timeout` is the timeout in the command's request.
-pub(in crate::scenario) fn command(item: &KeyItem<'_>, cluster: &Cluster, timeout: Duration) -> Read<Command> {
+pub(crate) fn command(item: &KeyItem<'_>, cluster: &Cluster, timeout: Duration) -> Read<Command> {
     CommandReader { item, cluster, timeout }.read()
 }
 
 /// Returns every topic that can exist during a run, along with the topic's maximum number of partitions. The result includes the
 /// topics in `[[topics]]`, the topics that `[[admin]]` creates and any remaining `auto_created` topics.
-pub(in crate::scenario) fn topic_sizes(
+pub(crate) fn topic_sizes(
     topics: &[NewTopic],
     auto_created: Vec<(String, u32)>,
     commands: &[(Instant, Command)],
@@ -140,7 +140,7 @@ struct CommandReader<'r, 'a> {
 }
 
 /// Returns the Kafka configuration keys that are set by admin commands but have no effect in the simulator.
-pub(in crate::scenario) fn without_effect(commands: &[(Instant, Command)]) -> Vec<String> {
+pub(crate) fn without_effect(commands: &[(Instant, Command)]) -> Vec<String> {
     let mut keys = Vec::new();
     for (_, command) in commands {
         let Command::Ask(Request::IncrementalAlterConfigs(request)) = command else { continue };
@@ -267,7 +267,7 @@ impl<'a> CommandReader<'_, 'a> {
         self.partition(text).map(|named| (named.topic, Some(named.partition)))
     }
 
-    fn misused(&self, command: &str) -> crate::scenario::ScenarioError {
+    fn misused(&self, command: &str) -> crate::ScenarioError {
         if let Some((_, example)) = COMMANDS.iter().find(|(known, _)| *known == command) {
             return self
                 .item
@@ -350,7 +350,7 @@ impl<'a> CommandReader<'_, 'a> {
     fn describe_configs(&self, words: &[&str]) -> Read<Request> {
         let (resource, _, rest) = self.resource("describe-configs", words)?;
         match rest {
-            [] => Ok(crate::protocol::DescribeConfigsRequest { resource }.into()),
+            [] => Ok(tribunal_model::protocol::DescribeConfigsRequest { resource }.into()),
             [word, ..] => Err(self.item.bad(format!("unexpected argument `{word}`"))),
         }
     }
@@ -364,7 +364,7 @@ impl<'a> CommandReader<'_, 'a> {
             };
             self.check_key(&resource, owner, key)?;
             let is_server = matches!(resource, ConfigResource::Broker(_) | ConfigResource::Cluster);
-            let value = if is_server { crate::config::known::storable(owner, key, value) } else { value };
+            let value = if is_server { tribunal_model::config::known::storable(owner, key, value) } else { value };
             changes.push(ConfigChange { resource: resource.clone(), key: key.to_owned(), value: Some(value.to_owned()) });
         }
         self.alter("set", changes)

@@ -10,15 +10,15 @@
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use crate::scenario::changes::settings::{Given, configure};
-use crate::scenario::error::{Read, ScenarioError, SourceText};
-use crate::scenario::format::document::{KeyItem, ReadTable, descendants, parse};
-use crate::scenario::format::shape::Shape;
-use crate::scenario::format::tables::SCENARIO;
-use crate::scenario::parts::model::Scenario;
-use crate::scenario::reader::amount;
-use crate::scenario::reader::read::read_root;
+use crate::changes::settings::{Given, configure};
+use crate::error::{Read, ScenarioError, SourceText};
+use crate::format::document::{KeyItem, ReadTable, descendants, parse};
+use crate::format::shape::Shape;
+use crate::format::tables::SCENARIO;
+use crate::parts::model::Scenario;
+use crate::reader::amount;
+use crate::reader::read::read_root;
+use tribunal_model::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
 /// The maximum number of reported errors. Each error holds a copy of the file, and the third stage reads the file once per error.
 const ERRORS_MAX: usize = 50;

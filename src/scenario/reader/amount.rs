@@ -1,8 +1,8 @@
 //! Parses times, percentages, rates and timestamps into integers.
 
-use crate::scenario::error::Read;
-use crate::scenario::format::document::KeyItem;
-use crate::time::{Duration, Timestamp};
+use crate::error::Read;
+use crate::format::document::KeyItem;
+use tribunal_model::time::{Duration, Timestamp};
 
 /// The supported time units and their lengths in microseconds.
 const UNITS: [(&str, u64); 7] = [
@@ -19,11 +19,12 @@ const UNITS: [(&str, u64); 7] = [
 const LONGEST: u64 = 36_525 * 86_400_000_000;
 
 /// The description of a valid time, for use in error messages.
-pub(in crate::scenario) const TIME: &str = "a time such as \"400ms\" or \"1.284s\"";
+pub(crate) const TIME: &str = "a time such as \"400ms\" or \"1.284s\"";
 
 /// Parses a time such as `250us`, `1.5ms`, `1.284s`, `3min`, `2h` or `1d`. Units can be combined with the largest unit first, as in
 /// `1m30s`. Returns an error message if the text is invalid.
-pub(crate) fn time(text: &str) -> Result<Duration, String> {
+#[doc(hidden)]
+pub fn time(text: &str) -> Result<Duration, String> {
     let (mut rest, mut sum, mut unit_before) = (text, 0_u64, u64::MAX);
     // The second loop condition ensures that empty input produces the same error as any other input that lacks a number.
     while !rest.is_empty() || sum == 0 && unit_before == u64::MAX {
@@ -49,26 +50,27 @@ pub(crate) fn time(text: &str) -> Result<Duration, String> {
 }
 
 /// Formats a time so that [`time`] parses it back to the same value.
-pub(crate) fn time_text(span: Duration) -> String {
+#[doc(hidden)]
+pub fn time_text(span: Duration) -> String {
     let digits = format!("{}.{:06}", span.0 / 1_000_000, span.0 % 1_000_000);
     format!("{}s", digits.trim_end_matches('0').trim_end_matches('.'))
 }
 
 /// The maximum send rate of a producer. The limit is one record per microsecond, which is the resolution of the simulated clock.
-pub(in crate::scenario) const RATE_MAX: u64 = 1_000_000;
+pub(crate) const RATE_MAX: u64 = 1_000_000;
 
 /// Parses a rate in records per second, such as `200` or `0.5`, and returns it in records per million seconds. Returns an error
 /// message if the text is invalid.
-pub(in crate::scenario) fn rate(text: &str) -> Result<u64, String> {
+pub(crate) fn rate(text: &str) -> Result<u64, String> {
     let rate = decimal(&text.replace('_', ""), 1_000_000).filter(|rate| (1..=RATE_MAX * 1_000_000).contains(rate));
     rate.ok_or_else(|| format!("`{text}` is not {RATE}"))
 }
 
 /// The description of a valid rate, for use in error messages.
-pub(in crate::scenario) const RATE: &str = "a number of records per second from 0.000001 to 1000000, such as 200 or 0.5";
+pub(crate) const RATE: &str = "a number of records per second from 0.000001 to 1000000, such as 200 or 0.5";
 
 /// Parses a time that may be negative, and returns it in microseconds. The errors are the same as for [`time`].
-pub(in crate::scenario) fn shift(text: &str) -> Result<i64, String> {
+pub(crate) fn shift(text: &str) -> Result<i64, String> {
     let (sign, rest) = match text.strip_prefix('-') {
         Some(rest) => (-1, rest),
         None => (1, text.strip_prefix('+').unwrap_or(text)),
@@ -78,13 +80,13 @@ pub(in crate::scenario) fn shift(text: &str) -> Result<i64, String> {
 }
 
 /// Parses a percentage such as `5` or `0.25`, and returns it in parts per million. Returns an error message if the text is invalid.
-pub(in crate::scenario) fn percent(text: &str) -> Result<u32, String> {
+pub(crate) fn percent(text: &str) -> Result<u32, String> {
     let ppm = decimal(text, 10_000).and_then(|ppm| u32::try_from(ppm).ok()).filter(|ppm| *ppm <= 1_000_000);
     ppm.ok_or_else(|| format!("`{text}` is not a percentage from 0 to 100 with at most four decimal places"))
 }
 
 /// Converts a time relative to the start of the run to a wall-clock timestamp.
-pub(in crate::scenario) fn since_start(shift_us: i64) -> Timestamp {
+pub(crate) fn since_start(shift_us: i64) -> Timestamp {
     Timestamp(Timestamp::RUN_START.0 + shift_us.div_euclid(1_000))
 }
 
@@ -113,10 +115,10 @@ fn is_digits(text: &str) -> bool {
 }
 
 /// The description of a size, for error messages.
-pub(in crate::scenario) const SIZE: &str = "a number of bytes, or a size such as \"64KiB\" or \"10MB\"";
+pub(crate) const SIZE: &str = "a number of bytes, or a size such as \"64KiB\" or \"10MB\"";
 
 /// Parses a number of bytes, or a whole number with a decimal or binary unit.
-pub(in crate::scenario) fn size(item: &KeyItem<'_>) -> Read<u64> {
+pub(crate) fn size(item: &KeyItem<'_>) -> Read<u64> {
     const UNITS: [(&str, u64); 7] =
         [("B", 1), ("kB", 1_000), ("MB", 1_000_000), ("GB", 1_000_000_000), ("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)];
     if !item.is_text() {

@@ -1,17 +1,17 @@
 //! Parses the `response` key of `[[faults]]`, such as `OffsetCommit=drop,from=3`. `tribunal test --response-fault` accepts the same
 //! syntax.
 
-use crate::config::nearest;
-use crate::error::ErrorCode;
-use crate::scenario::error::Read;
-use crate::scenario::format::document::KeyItem;
-use crate::scenario::parts::answer_model::{AnswerHarm, AnswerSpec};
-use crate::scenario::parts::fault_model::FaultAction;
-use crate::scenario::reader::amount;
-use crate::scenario::reader::scope::NamesInScope;
+use crate::error::Read;
+use crate::format::document::KeyItem;
+use crate::parts::answer_model::{AnswerHarm, AnswerSpec};
+use crate::parts::fault_model::FaultAction;
+use crate::reader::amount;
+use crate::reader::scope::NamesInScope;
+use tribunal_model::config::nearest;
+use tribunal_model::error::ErrorCode;
 
 /// The description of the syntax, for the schema and for error messages.
-pub(in crate::scenario) const FORM: &str = "Injects a fault into the responses that brokers send to clients. \"OffsetCommit=drop\" processes the request \
+pub(crate) const FORM: &str = "Injects a fault into the responses that brokers send to clients. \"OffsetCommit=drop\" processes the request \
  and then closes the connection, \"Produce=2s\" delays the response, and \"Produce=NOT_ENOUGH_REPLICAS\" \
  rejects the request. You can append these options, separated by commas: from=2 (start at the second \
  request), times=3 or times=always (default: once), client=ID, topic=orders or orders-0, and group=ID.";
@@ -86,7 +86,7 @@ const NEVER_REFUSED: [&str; 8] = [
     "ListConfigResources",
 ];
 
-/// The APIs whose requests contain partitions (see [`Request::names_partition`](crate::protocol::Request::names_partition)).
+/// The APIs whose requests contain partitions (see [`Request::names_partition`](tribunal_model::protocol::Request::names_partition)).
 pub const WITH_TOPICS: [&str; 8] = [
     "Produce",
     "Fetch",
@@ -98,7 +98,7 @@ pub const WITH_TOPICS: [&str; 8] = [
     "TxnOffsetCommit",
 ];
 
-/// The APIs whose requests contain a group ID (see [`Request::group`](crate::protocol::Request::group)).
+/// The APIs whose requests contain a group ID (see [`Request::group`](tribunal_model::protocol::Request::group)).
 pub const WITH_GROUP: [&str; 9] = [
     "JoinGroup",
     "SyncGroup",
@@ -202,7 +202,7 @@ fn named_by(api: &str, what: &str, value: &str, apis: &[&str]) -> Result<String,
     Err(Wrong(format!("{api} requests do not contain a {what}"), format!("this filter works with {}", apis.join(", "))))
 }
 
-pub(in crate::scenario) fn answer(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
+pub(crate) fn answer(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     let text = item.text()?;
     let mut spec = AnswerSpec::parse(text).map_err(|Wrong(what, help)| item.bad(what).help(help))?;
     // The IDs, topics and groups of external clients are not known until the clients connect.
@@ -229,7 +229,7 @@ pub(in crate::scenario) fn answer(item: &KeyItem<'_>, scope: &NamesInScope) -> R
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::time::Duration;
+    use tribunal_model::time::Duration;
 
     #[test]
     fn a_text_says_what_happens_to_which_answers() {

@@ -1,26 +1,26 @@
 //! Parses the behavior of a consumer's application. The `processing` table describes how the application processes records, and the
 //! `do` list contains the application's other consumer API calls.
 
-use crate::client::application::{ApplicationSetup, CommitMode, WriteSetup};
-use crate::client::share::ShareSetup;
-use crate::config::{AutoOffsetReset, ConsumerConfig};
-use crate::context::{Command, ConsumerCommand, SeekTo};
-use crate::ids::Offset;
-use crate::protocol::NamedPartition;
-use crate::scenario::changes::overlay::{TableOverlay, time, truth};
-use crate::scenario::changes::settings::Given;
-use crate::scenario::error::Read;
-use crate::scenario::format::client_tables::{APPLICATION_COMMAND, FROM, PROCESSING, SEEK, WRITES};
-use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::parts::model::Promise;
-use crate::scenario::reader::clients::timestamp;
-use crate::scenario::reader::consumers::{partitions, pattern_text, topic_names};
-use crate::scenario::reader::scope::NamesInScope;
-use crate::scenario::reader::share_consumers::share_setup;
-use crate::time::Instant;
+use crate::changes::overlay::{TableOverlay, time, truth};
+use crate::changes::settings::Given;
+use crate::error::Read;
+use crate::format::client_tables::{APPLICATION_COMMAND, FROM, PROCESSING, SEEK, WRITES};
+use crate::format::document::{KeyItem, ReadTable};
+use crate::parts::model::Promise;
+use crate::reader::clients::timestamp;
+use crate::reader::consumers::{partitions, pattern_text, topic_names};
+use crate::reader::scope::NamesInScope;
+use crate::reader::share_consumers::share_setup;
+use tribunal_kafka::client::application::{ApplicationSetup, CommitMode, WriteSetup};
+use tribunal_kafka::client::share::ShareSetup;
+use tribunal_model::config::{AutoOffsetReset, ConsumerConfig};
+use tribunal_model::context::{Command, ConsumerCommand, SeekTo};
+use tribunal_model::ids::Offset;
+use tribunal_model::protocol::NamedPartition;
+use tribunal_model::time::Instant;
 
 /// The values of `commit`, in the order of [`COMMIT_MODES`].
-pub(in crate::scenario) const COMMITS: &[&str] = &["auto", "before", "after", "after-async", "each", "never", "transaction"];
+pub(crate) const COMMITS: &[&str] = &["auto", "before", "after", "after-async", "each", "never", "transaction"];
 const COMMIT_MODES: [CommitMode; 7] = [
     CommitMode::Auto,
     CommitMode::BeforeProcessing,
@@ -32,17 +32,17 @@ const COMMIT_MODES: [CommitMode; 7] = [
 ];
 
 /// The values of `promise`, in the order of [`PROMISE_VALUES`].
-pub(in crate::scenario) const PROMISES: &[&str] = &["at-least-once", "at-most-once", "none", "exactly-once"];
+pub(crate) const PROMISES: &[&str] = &["at-least-once", "at-most-once", "none", "exactly-once"];
 const PROMISE_VALUES: [Promise; 4] = [Promise::AtLeastOnce, Promise::AtMostOnce, Promise::None, Promise::ExactlyOnce];
 
 /// The prefix of the `--set` keys that configure the `writes` table and the application's producer.
-pub(in crate::scenario) const WRITING: &str = "processing.writes.";
+pub(crate) const WRITING: &str = "processing.writes.";
 
 const ACTIONS: [&str; 9] =
     ["pause", "resume", "seek", "subscribe", "subscribe-pattern", "assign", "unsubscribe", "commit", "close"];
 
 /// The contents of a consumer's `processing` table, and its share group if it has one.
-pub(in crate::scenario) struct Processing {
+pub(crate) struct Processing {
     pub application: ApplicationSetup,
     pub promise: Option<Promise>,
     pub fails_on: Option<bytes::Bytes>,
@@ -50,7 +50,7 @@ pub(in crate::scenario) struct Processing {
 }
 
 /// Parses `processing` and applies the settings `processing.KEY` and `processing.writes.KEY`.
-pub(in crate::scenario) fn application(
+pub(crate) fn application(
     name: &str,
     consumer: &ReadTable<'_>,
     settings: &[Given<'_>],
@@ -123,11 +123,7 @@ pub(in crate::scenario) fn application(
 /// Returns the processing guarantee of an application that does not set `promise`. An application provides no guarantee if it may
 /// skip records. An application can skip records by seeking, or by starting at the end of the log when there is no committed
 /// offset.
-pub(in crate::scenario) fn default_promise(
-    setup: &ApplicationSetup,
-    config: &ConsumerConfig,
-    commands: &[(Instant, Command)],
-) -> Promise {
+pub(crate) fn default_promise(setup: &ApplicationSetup, config: &ConsumerConfig, commands: &[(Instant, Command)]) -> Promise {
     let is_seek = |command: &Command| matches!(command, Command::Consume(ConsumerCommand::Seek(..)));
     if config.group_id.is_none() || commands.iter().any(|(_, command)| is_seek(command)) {
         return Promise::None;
@@ -157,7 +153,7 @@ fn word<T: Copy>(text: &str, words: &[&str], values: &[T]) -> T {
 }
 
 /// Parses a consumer's `do` list.
-pub(in crate::scenario) fn commands(table: &ReadTable<'_>, scope: &NamesInScope, has_group: bool) -> Read<Vec<(Instant, Command)>> {
+pub(crate) fn commands(table: &ReadTable<'_>, scope: &NamesInScope, has_group: bool) -> Read<Vec<(Instant, Command)>> {
     let mut commands = Vec::new();
     for table in table.tables("do", &APPLICATION_COMMAND)? {
         let at = scope.moment(&table.need("at"))?;

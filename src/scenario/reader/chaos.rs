@@ -1,20 +1,20 @@
 //! Parses `[chaos]`, which configures random faults.
 
-use crate::config::nearest;
-use crate::scenario::error::Read;
-use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::format::fault_tables::{CHAOS, SPEEDUP_MAX};
-use crate::scenario::parts::fault_model::{Chaos, ChaosKind};
-use crate::scenario::parts::model::Scenario;
-use crate::scenario::parts::strategy::{CriticalEvent, SearchStrategy, Tail};
-use crate::scenario::reader::scope::NamesInScope;
-use crate::scenario::reader::timing::pair;
-use crate::time::{Duration, Instant};
+use crate::error::Read;
+use crate::format::document::{KeyItem, ReadTable};
+use crate::format::fault_tables::{CHAOS, SPEEDUP_MAX};
+use crate::parts::fault_model::{Chaos, ChaosKind};
+use crate::parts::model::Scenario;
+use crate::parts::strategy::{CriticalEvent, SearchStrategy, Tail};
+use crate::reader::scope::NamesInScope;
+use crate::reader::timing::pair;
+use tribunal_model::config::nearest;
+use tribunal_model::time::{Duration, Instant};
 
 macro_rules! chaos_kinds {
     ($($kind:ident $word:literal)*) => {
         /// The name of each kind of random fault.
-        pub(in crate::scenario) const CHAOS_KINDS: &[&str] = &[$($word),*];
+        pub(crate) const CHAOS_KINDS: &[&str] = &[$($word),*];
 
         /// The kinds of random faults, in the same order as their names.
         const KINDS: &[ChaosKind] = &[$(ChaosKind::$kind),*];
@@ -70,15 +70,15 @@ chaos_kinds! {
 }
 
 /// The parsed contents of `[chaos]`.
-pub(in crate::scenario) struct ReadChaos {
-    pub(in crate::scenario) chaos: Option<Chaos>,
+pub(crate) struct ReadChaos {
+    pub(crate) chaos: Option<Chaos>,
     /// Whether random faults protect a disk that holds the only replica of a topic.
-    pub(in crate::scenario) spares_single_copies: bool,
-    pub(in crate::scenario) is_swarm: bool,
-    pub(in crate::scenario) strategy: SearchStrategy,
+    pub(crate) spares_single_copies: bool,
+    pub(crate) is_swarm: bool,
+    pub(crate) strategy: SearchStrategy,
 }
 
-pub(in crate::scenario) fn chaos(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<ReadChaos> {
+pub(crate) fn chaos(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<ReadChaos> {
     let Some(item) = root.get("chaos") else {
         return Ok(ReadChaos { chaos: None, spares_single_copies: true, is_swarm: false, strategy: SearchStrategy::default() });
     };
@@ -142,7 +142,7 @@ fn strategy(table: &ReadTable<'_>, kinds: &[ChaosKind]) -> Read<SearchStrategy> 
 }
 
 /// Returns an error if `[chaos]` lists an operator action for which the scenario has no topic, group or permission.
-pub(in crate::scenario) fn check_operator_actions(root: &ReadTable<'_>, scenario: &Scenario) -> Read<()> {
+pub(crate) fn check_operator_actions(root: &ReadTable<'_>, scenario: &Scenario) -> Read<()> {
     let Some((item, chaos)) = root.get("chaos").zip(scenario.chaos.as_ref()) else { return Ok(()) };
     let has_group =
         scenario.consumers.iter().any(|consumer| !consumer.setup.subscribe.is_empty() || consumer.setup.pattern.is_some());
@@ -168,7 +168,8 @@ pub(in crate::scenario) fn check_operator_actions(root: &ReadTable<'_>, scenario
 
 impl ChaosKind {
     /// Returns whether this kind is an action of an operator, which has no single process as its target.
-    pub(crate) fn is_operator_action(self) -> bool {
+    #[doc(hidden)]
+    pub fn is_operator_action(self) -> bool {
         matches!(
             self,
             Self::Reassign

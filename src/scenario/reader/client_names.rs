@@ -6,14 +6,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::config::Owner;
-use crate::ids::ProcessId;
-use crate::scenario::changes::settings::Settings;
-use crate::scenario::error::Read;
-use crate::scenario::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
-use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::parts::model::Scenario;
-use crate::scenario::reader::named::NamedList;
+use crate::changes::settings::Settings;
+use crate::error::Read;
+use crate::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
+use crate::format::document::{KeyItem, ReadTable};
+use crate::parts::model::Scenario;
+use crate::reader::named::NamedList;
+use tribunal_model::config::Owner;
+use tribunal_model::ids::ProcessId;
 
 /// Returns whether `name` is reserved and cannot be used for a client.
 #[must_use]
@@ -22,9 +22,9 @@ pub fn is_reserved(name: &str) -> bool {
 }
 
 /// The ID of the admin client.
-pub(in crate::scenario) const ADMIN_ID: &str = "admin";
+pub(crate) const ADMIN_ID: &str = "admin";
 /// The maximum number of clients that one table can define with `count`.
-pub(in crate::scenario) const COUNT_MAX: i64 = 10_000;
+pub(crate) const COUNT_MAX: i64 = 10_000;
 
 /// The reserved words, which cannot be used as client names because they have a special meaning.
 const RESERVED: [&str; 12] = [
@@ -43,7 +43,7 @@ const RESERVED: [&str; 12] = [
 ];
 
 #[derive(Clone, Debug, Default)]
-pub(in crate::scenario) struct ClientNames {
+pub(crate) struct ClientNames {
     /// All clients, sorted by number.
     pub all: Vec<(String, ProcessId)>,
     /// The process of each client name.
@@ -62,7 +62,7 @@ pub(in crate::scenario) struct ClientNames {
 }
 
 impl ClientNames {
-    pub(in crate::scenario) fn read(root: &ReadTable<'_>, settings: &Settings<'_>) -> Read<Self> {
+    pub(crate) fn read(root: &ReadTable<'_>, settings: &Settings<'_>) -> Read<Self> {
         let mut clients = Self::default();
         let mut taken: BTreeSet<String> = BTreeSet::new();
         // Reserve the explicit numbers first. Clients that do not set `number` are assigned the unused numbers.
@@ -118,7 +118,7 @@ impl ClientNames {
     }
 
     /// Collects the clients of a scenario that has already been parsed.
-    pub(in crate::scenario) fn of(scenario: &Scenario) -> Self {
+    pub(crate) fn of(scenario: &Scenario) -> Self {
         let mut clients = Self::default();
         // `ProducerSpec` has no field for the ID of its table. Only a producer whose name ends in `-1` can start such a table.
         let may_be_counted = scenario.producers.iter().any(|producer| producer.setup.name.ends_with("-1"));
@@ -144,7 +144,7 @@ impl ClientNames {
     }
 
     /// Returns whether external clients, which the scenario does not define, may connect.
-    pub(in crate::scenario) fn are_outside(&self) -> bool {
+    pub(crate) fn are_outside(&self) -> bool {
         self.has_applications || (self.producers.is_empty() && self.consumers.is_empty())
     }
 
@@ -181,7 +181,7 @@ impl ClientNames {
 }
 
 /// Returns the process ID given by a table's `number` key, if it has one.
-pub(in crate::scenario) fn number_of(table: &ReadTable<'_>) -> Read<Option<ProcessId>> {
+pub(crate) fn number_of(table: &ReadTable<'_>) -> Read<Option<ProcessId>> {
     table.get("number").map(|item| item.number(1, COUNT_MAX).map(ProcessId::Client)).transpose()
 }
 
@@ -215,14 +215,14 @@ fn put(lists: &mut NamedList<Vec<ProcessId>>, name: &str, process: ProcessId) {
 
 /// Returns the names of the clients that a table defines. A single client is named after the table's ID. If the table sets `count`,
 /// the clients are named `c1-1`, `c1-2` and so on.
-pub(in crate::scenario) fn names_of(table: &ReadTable<'_>, id: &str) -> Read<Vec<String>> {
+pub(crate) fn names_of(table: &ReadTable<'_>, id: &str) -> Read<Vec<String>> {
     let Some(item) = table.get("count") else { return Ok(vec![id.to_owned()]) };
     let count: i64 = item.number(1, COUNT_MAX)?;
     Ok((1..=count).map(|number| format!("{id}-{number}")).collect())
 }
 
 /// One of the clients that a table defines.
-pub(in crate::scenario) struct TableMember<'t> {
+pub(crate) struct TableMember<'t> {
     /// The ID of the table.
     pub id: &'t str,
     pub name: String,
@@ -232,7 +232,7 @@ pub(in crate::scenario) struct TableMember<'t> {
     pub crew: Option<String>,
 }
 
-pub(in crate::scenario) fn members_of<'t>(table: &ReadTable<'t>) -> Read<Vec<TableMember<'t>>> {
+pub(crate) fn members_of<'t>(table: &ReadTable<'t>) -> Read<Vec<TableMember<'t>>> {
     let id = table.need("id").text()?;
     let crew = table.has("count").then(|| id.to_owned());
     Ok((0..).zip(names_of(table, id)?).map(|(index, name)| TableMember { id, name, index, crew: crew.clone() }).collect())
@@ -247,7 +247,7 @@ fn counted_producers(text: &str) -> BTreeSet<String> {
 }
 
 /// Returns the group ID of a consumer. A `--set` option overrides the `config` table, which in turn overrides the `group` key.
-pub(in crate::scenario) fn group_of(table: &ReadTable<'_>, settings: &Settings<'_>, names: &[&str]) -> Read<Option<String>> {
+pub(crate) fn group_of(table: &ReadTable<'_>, settings: &Settings<'_>, names: &[&str]) -> Read<Option<String>> {
     let mut group = table.get("group").map(|item| item.text().map(str::to_owned)).transpose()?;
     if let Some(config) = table.get("config") {
         let entry = config.entries()?.into_iter().find(|entry| entry.item.key == "group.id");

@@ -4,36 +4,34 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::client::application::WriteSetup;
-use crate::client::calls::TransactionPlan;
-use crate::client::producer::ProducerSetup;
-use crate::config::{Lookup, Owner, ProducerConfig, Profile, Release, Variants, nearest};
-use crate::context::{ConsumedOffsets, NewRecord};
-use crate::event::{Acks, GroupId, TransactionCall};
-use crate::ids::{Offset, PartitionIndex};
-use crate::protocol::{NamedPartition, OffsetToCommit};
-use crate::scenario::changes::overlay::{Settable, SortedSettings, TableOverlay, rate, time};
-use crate::scenario::changes::settings::{Given, Settings, configure};
-use crate::scenario::error::Read;
-use crate::scenario::format::client_tables::{
-    CONSUMED_OFFSETS, HEADER, LOAD, PRODUCER, SEND, TRANSACTION_COMMAND, TRANSACTIONS, WRITES,
-};
-use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::format::tables::PARTITIONS_MAX;
-use crate::scenario::parts::model::{Load, ProducerSpec};
-use crate::scenario::parts::releases::MixedReleases;
-use crate::scenario::reader::amount;
-use crate::scenario::reader::applications::WRITING;
-use crate::scenario::reader::client_names::{TableMember, members_of, number_of};
-use crate::scenario::reader::releases::release;
-use crate::scenario::reader::scope::NamesInScope;
-use crate::time::{Instant, Timestamp};
+use crate::changes::overlay::{Settable, SortedSettings, TableOverlay, rate, time};
+use crate::changes::settings::{Given, Settings, configure};
+use crate::error::Read;
+use crate::format::client_tables::{CONSUMED_OFFSETS, HEADER, LOAD, PRODUCER, SEND, TRANSACTION_COMMAND, TRANSACTIONS, WRITES};
+use crate::format::document::{KeyItem, ReadTable};
+use crate::format::tables::PARTITIONS_MAX;
+use crate::parts::model::{Load, ProducerSpec};
+use crate::parts::releases::MixedReleases;
+use crate::reader::amount;
+use crate::reader::applications::WRITING;
+use crate::reader::client_names::{TableMember, members_of, number_of};
+use crate::reader::releases::release;
+use crate::reader::scope::NamesInScope;
+use tribunal_kafka::client::application::WriteSetup;
+use tribunal_kafka::client::calls::TransactionPlan;
+use tribunal_kafka::client::producer::ProducerSetup;
+use tribunal_model::config::{Lookup, Owner, ProducerConfig, Profile, Release, Variants, nearest};
+use tribunal_model::context::{ConsumedOffsets, NewRecord};
+use tribunal_model::event::{Acks, GroupId, TransactionCall};
+use tribunal_model::ids::{Offset, PartitionIndex};
+use tribunal_model::protocol::{NamedPartition, OffsetToCommit};
+use tribunal_model::time::{Instant, Timestamp};
 
 const SETTABLE: Settable =
     Settable { word: "producer", spec: &PRODUCER, own: &["start", "user", "kafka"], within: Some("load"), kafkas: &[] };
 
 /// The shared state for parsing all clients.
-pub(in crate::scenario) struct Clients<'r, 'a> {
+pub(crate) struct Clients<'r, 'a> {
     pub root: &'r ReadTable<'a>,
     pub profile: Profile,
     pub release: Option<Release>,
@@ -47,7 +45,7 @@ pub(in crate::scenario) struct Clients<'r, 'a> {
 impl<'a> Clients<'_, 'a> {
     /// Returns the default configuration values that differ between a client's Kafka release and the latest release. A client
     /// without a `kafka` key uses the release of its cluster.
-    pub(in crate::scenario) fn defaults(
+    pub(crate) fn defaults(
         &self,
         owner: Owner,
         own: Option<Release>,
@@ -57,13 +55,13 @@ impl<'a> Clients<'_, 'a> {
     }
 
     /// Returns the behavior of a client that has the release `own`, or the release of its cluster.
-    pub(in crate::scenario) fn variants_of(&self, own: Option<Release>) -> Variants {
+    pub(crate) fn variants_of(&self, own: Option<Release>) -> Variants {
         own.map_or(self.variants, |release| self.mixed.variants(release, self.variants))
     }
 
     /// Returns the settings for one of the clients that a table defines. The client's own settings come last, so that they override
     /// the settings for the entire table.
-    pub(in crate::scenario) fn settings_of(&self, owner: Owner, member: &TableMember<'_>) -> Vec<Given<'a>> {
+    pub(crate) fn settings_of(&self, owner: Owner, member: &TableMember<'_>) -> Vec<Given<'a>> {
         let mut settings = self.settings.of(owner, member.id);
         if member.crew.is_some() {
             settings.extend(self.settings.of(owner, &member.name));
@@ -71,7 +69,7 @@ impl<'a> Clients<'_, 'a> {
         settings
     }
 
-    pub(in crate::scenario) fn producers(&mut self, scope: &NamesInScope) -> Read<Vec<ProducerSpec>> {
+    pub(crate) fn producers(&mut self, scope: &NamesInScope) -> Read<Vec<ProducerSpec>> {
         let mut all = Vec::new();
         for table in self.root.tables("producers", &PRODUCER)? {
             for member in members_of(&table)? {
@@ -135,7 +133,7 @@ impl<'a> Clients<'_, 'a> {
 
     /// Parses the `writes` table of a consumer's application and applies any `--set` overrides. Returns `None` if the table is
     /// absent and there are no overrides.
-    pub(in crate::scenario) fn writes(
+    pub(crate) fn writes(
         &mut self,
         table: Option<&ReadTable<'_>>,
         settings: Vec<Given<'_>>,
@@ -203,7 +201,7 @@ impl<'a> Clients<'_, 'a> {
 }
 
 /// The values of `call`, in the order of [`CALLS`].
-pub(in crate::scenario) const CALL_WORDS: &[&str] = &["init", "begin", "commit", "abort", "send-offsets"];
+pub(crate) const CALL_WORDS: &[&str] = &["init", "begin", "commit", "abort", "send-offsets"];
 const CALLS: [TransactionCall; 5] =
     [TransactionCall::Init, TransactionCall::Begin, TransactionCall::Commit, TransactionCall::Abort, TransactionCall::SendOffsets];
 
@@ -344,7 +342,7 @@ fn first_sequence(table: &ReadTable<'_>, config: &ProducerConfig) -> Read<u32> {
 }
 
 /// Parses a timestamp, given in milliseconds since the Unix epoch or as a time relative to the start of the run.
-pub(in crate::scenario) fn timestamp(item: &KeyItem<'_>) -> Read<Timestamp> {
+pub(crate) fn timestamp(item: &KeyItem<'_>) -> Read<Timestamp> {
     match item.text() {
         Ok(_) => Ok(amount::since_start(item.shift()?)),
         Err(_) => item.whole(0, i64::MAX).map(Timestamp),

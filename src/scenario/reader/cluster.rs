@@ -1,18 +1,18 @@
 //! Parses `[cluster]`, `[[servers]]` and `[variants]`.
 
-use crate::config::{BrokerConfig, ConfigError, Owner, Profile, Release, Synonym, TopicConfig, Variants};
-use crate::event::counted;
-use crate::ids::{BrokerId, BrokerSet, ProcessId};
-use crate::scenario::changes::overlay::TableOverlay;
-use crate::scenario::changes::settings::{Settings, configure};
-use crate::scenario::error::Read;
-use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::format::tables::{CLUSTER, SERVER, VARIANTS};
-use crate::scenario::parts::model::{Cluster, ServerSpec};
-use crate::scenario::reader::consumers::CONSUMER_PROTOCOL;
-use crate::scenario::reader::releases::release;
-use crate::scenario::reader::scope::NamesInScope;
-use crate::time::Instant;
+use crate::changes::overlay::TableOverlay;
+use crate::changes::settings::{Settings, configure};
+use crate::error::Read;
+use crate::format::document::{KeyItem, ReadTable};
+use crate::format::tables::{CLUSTER, SERVER, VARIANTS};
+use crate::parts::model::{Cluster, ServerSpec};
+use crate::reader::consumers::CONSUMER_PROTOCOL;
+use crate::reader::releases::release;
+use crate::reader::scope::NamesInScope;
+use tribunal_model::config::{BrokerConfig, ConfigError, Owner, Profile, Release, Synonym, TopicConfig, Variants};
+use tribunal_model::event::counted;
+use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId};
+use tribunal_model::time::Instant;
 
 const TESTED: &str = "a test verifies that every release default is valid";
 
@@ -95,7 +95,8 @@ impl Cluster {
     }
 
     /// Returns whether the cluster's Kafka release supports `group.protocol=consumer` (KIP-848).
-    pub(crate) fn has_consumer_protocol(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_consumer_protocol(&self) -> bool {
         self.release.zip(Release::named(CONSUMER_PROTOCOL)).is_none_or(|(release, first)| release >= first)
     }
 
@@ -107,11 +108,7 @@ impl Cluster {
 }
 
 /// Parses `[cluster]`. Also returns the configuration keys that have no effect in the simulator.
-pub(in crate::scenario) fn cluster(
-    root: &ReadTable<'_>,
-    profile: Profile,
-    settings: &Settings<'_>,
-) -> Read<(Cluster, Vec<String>)> {
+pub(crate) fn cluster(root: &ReadTable<'_>, profile: Profile, settings: &Settings<'_>) -> Read<(Cluster, Vec<String>)> {
     let table = root.need("cluster").table(&CLUSTER)?;
     let brokers: u16 = table.need("brokers").number(1, i64::from(BrokerSet::MAX))?;
     let voters: u16 = table.or("controllers", 1, |item| item.number(1, i64::from(u16::MAX)))?;
@@ -211,7 +208,7 @@ fn racks(table: &ReadTable<'_>, key: &str, count: u16, what: &str) -> Read<Vec<S
     Err(item.bad(wrong).help(format!("list exactly one rack for each {what}")))
 }
 
-pub(in crate::scenario) fn servers(
+pub(crate) fn servers(
     root: &ReadTable<'_>,
     cluster: &Cluster,
     scope: &NamesInScope,
@@ -260,7 +257,7 @@ pub(in crate::scenario) fn servers(
 
 /// Returns the behavior variants in effect. The `--set` options override `[variants]`, which overrides the defaults of the Kafka
 /// release.
-pub(in crate::scenario) fn variants(root: &ReadTable<'_>, release: Option<Release>, settings: &Settings<'_>) -> Read<Variants> {
+pub(crate) fn variants(root: &ReadTable<'_>, release: Option<Release>, settings: &Settings<'_>) -> Read<Variants> {
     let mut variants = release.map_or_else(Variants::default, Release::variants);
     if let Some(item) = root.get("variants") {
         let table = item.table(&VARIANTS)?;

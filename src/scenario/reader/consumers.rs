@@ -1,23 +1,23 @@
 //! Parses `[[consumers]]`. The `applications` module parses the behavior of each consumer's application.
 
-use crate::client::consumer::{ConsumerSetup, StartFrom};
-use crate::config::{AutoOffsetReset, BrokerConfig, ConfigError, ConsumerConfig, GroupProtocol, Owner, Release, Value};
-use crate::context::{Command, ConsumerCommand};
-use crate::ids::PartitionIndex;
-use crate::pattern::Pattern;
-use crate::scenario::changes::overlay::{Settable, SortedSettings, TableOverlay, time};
-use crate::scenario::changes::settings::{Configured, Given, configure};
-use crate::scenario::error::Read;
-use crate::scenario::format::client_tables::CONSUMER;
-use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::parts::model::ConsumerSpec;
-use crate::scenario::reader::applications::{application, commands, default_promise, seek_to};
-use crate::scenario::reader::client_names::{TableMember, members_of, number_of};
-use crate::scenario::reader::clients::Clients;
-use crate::scenario::reader::releases::release;
-use crate::scenario::reader::scope::NamesInScope;
-use crate::scenario::reader::share_consumers::{SHARE_GROUPS, UNSUPPORTED_KEYS, check_group};
-use crate::time::{Duration, Instant};
+use crate::changes::overlay::{Settable, SortedSettings, TableOverlay, time};
+use crate::changes::settings::{Configured, Given, configure};
+use crate::error::Read;
+use crate::format::client_tables::CONSUMER;
+use crate::format::document::{KeyItem, ReadTable};
+use crate::parts::model::ConsumerSpec;
+use crate::reader::applications::{application, commands, default_promise, seek_to};
+use crate::reader::client_names::{TableMember, members_of, number_of};
+use crate::reader::clients::Clients;
+use crate::reader::releases::release;
+use crate::reader::scope::NamesInScope;
+use crate::reader::share_consumers::{SHARE_GROUPS, UNSUPPORTED_KEYS, check_group};
+use tribunal_kafka::client::consumer::{ConsumerSetup, StartFrom};
+use tribunal_model::config::{AutoOffsetReset, BrokerConfig, ConfigError, ConsumerConfig, GroupProtocol, Owner, Release, Value};
+use tribunal_model::context::{Command, ConsumerCommand};
+use tribunal_model::ids::PartitionIndex;
+use tribunal_model::pattern::Pattern;
+use tribunal_model::time::{Duration, Instant};
 
 const SETTABLE: Settable = Settable {
     word: "consumer",
@@ -31,7 +31,7 @@ const SETTABLE: Settable = Settable {
 pub(super) const CONSUMER_PROTOCOL: &str = "4.0";
 
 impl Clients<'_, '_> {
-    pub(in crate::scenario) fn consumers(&mut self, scope: &NamesInScope, broker: &BrokerConfig) -> Read<Vec<ConsumerSpec>> {
+    pub(crate) fn consumers(&mut self, scope: &NamesInScope, broker: &BrokerConfig) -> Read<Vec<ConsumerSpec>> {
         let mut all = Vec::new();
         for table in self.root.tables("consumers", &CONSUMER)? {
             for member in members_of(&table)? {
@@ -211,7 +211,7 @@ impl<'a> Reads<'a> {
     }
 }
 
-pub(in crate::scenario) fn partitions(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<Vec<(String, PartitionIndex)>> {
+pub(crate) fn partitions(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<Vec<(String, PartitionIndex)>> {
     let mut all: Vec<(String, PartitionIndex)> = Vec::new();
     for item in item.items()? {
         let partition = scope.partition(&item)?;
@@ -223,7 +223,7 @@ pub(in crate::scenario) fn partitions(item: &KeyItem<'_>, scope: &NamesInScope) 
     Ok(all)
 }
 
-pub(in crate::scenario) fn topic_names(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<Vec<String>> {
+pub(crate) fn topic_names(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<Vec<String>> {
     let mut all: Vec<String> = Vec::new();
     for item in item.items()? {
         let topic = scope.topic(&item)?;
@@ -238,7 +238,7 @@ pub(in crate::scenario) fn topic_names(item: &KeyItem<'_>, scope: &NamesInScope)
     Ok(all)
 }
 
-pub(in crate::scenario) fn pattern_text(item: &KeyItem<'_>) -> Read<String> {
+pub(crate) fn pattern_text(item: &KeyItem<'_>) -> Read<String> {
     let text = item.text()?;
     Pattern::read(text).map_err(|code| item.bad(format!("`{text}` is not a valid pattern: {code}")))?;
     Ok(text.to_owned())

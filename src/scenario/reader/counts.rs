@@ -1,11 +1,11 @@
 //! Parses expected counts, such as `counts = { elections = "<= 2" }`. The names come from `check::Counts`, with `-` in place of
 //! `_`.
 
-use crate::check::Counts;
-use crate::config::nearest;
-use crate::scenario::error::Read;
-use crate::scenario::format::document::ReadTable;
-use crate::scenario::parts::model::{Comparison, CountSpec};
+use crate::error::Read;
+use crate::format::document::ReadTable;
+use crate::parts::model::{Comparison, CountSpec};
+use tribunal_checks::check::Counts;
+use tribunal_model::config::nearest;
 
 /// The comparison operators. `<=` precedes `<`, because the first matching operator wins.
 const SIGNS: [(&str, Comparison); 6] = [
@@ -17,11 +17,11 @@ const SIGNS: [(&str, Comparison); 6] = [
     ("=", Comparison::Equal),
 ];
 
-pub(in crate::scenario) fn names() -> Vec<String> {
+pub(crate) fn names() -> Vec<String> {
     Counts::NAMES.iter().map(|name| name.replace('_', "-")).collect()
 }
 
-pub(in crate::scenario) fn counts(table: &ReadTable<'_>) -> Read<Vec<CountSpec>> {
+pub(crate) fn counts(table: &ReadTable<'_>) -> Read<Vec<CountSpec>> {
     let Some(item) = table.get("counts") else { return Ok(Vec::new()) };
     let names = names();
     let mut counts = Vec::new();

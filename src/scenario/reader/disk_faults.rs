@@ -1,24 +1,24 @@
 //! Parses the `disk` and `lose-file` actions of `[[faults]]`.
 
-use crate::config::nearest;
-use crate::event::DiskFault;
-use crate::files::FileName;
-use crate::ids::{LogDirectory, PartitionIndex};
-use crate::scenario::error::Read;
-use crate::scenario::format::document::KeyItem;
-use crate::scenario::format::fault_tables::{DISK_FAULT, LOSE_FILE, TIMES_MAX};
-use crate::scenario::parts::fault_model::{FaultAction, FileKind, FileSpec};
-use crate::scenario::reader::amount;
-use crate::scenario::reader::scope::NamesInScope;
-use crate::scenario::reader::target::{allowed_targets, side, side_text, target};
-use crate::time::Duration;
+use crate::error::Read;
+use crate::format::document::KeyItem;
+use crate::format::fault_tables::{DISK_FAULT, LOSE_FILE, TIMES_MAX};
+use crate::parts::fault_model::{FaultAction, FileKind, FileSpec};
+use crate::reader::amount;
+use crate::reader::scope::NamesInScope;
+use crate::reader::target::{allowed_targets, side, side_text, target};
+use tribunal_model::config::nearest;
+use tribunal_model::event::DiskFault;
+use tribunal_model::files::FileName;
+use tribunal_model::ids::{LogDirectory, PartitionIndex};
+use tribunal_model::time::Duration;
 
 /// The description of the file syntax, for the schema.
-pub(in crate::scenario) const FILE_FORM: &str = "The affected files, given as a partition (orders-0), a file name (quorum-state) or a log directory (d1). \
+pub(crate) const FILE_FORM: &str = "The affected files, given as a partition (orders-0), a file name (quorum-state) or a log directory (d1). \
      `lose-file` also accepts one kind of file in a partition (orders-0/index).";
 
 /// The values of `fault`, in the order of [`FAULTS`].
-pub(in crate::scenario) const DISK_WORDS: &[&str] =
+pub(crate) const DISK_WORDS: &[&str] =
     &["write-fails", "read-fails", "sync-fails", "sync-lies", "short-read", "bit-rot", "misdirected-write", "full", "stalls"];
 
 const FAULTS: [DiskFault; 9] = [
@@ -50,10 +50,10 @@ const FILES: [(&str, FileKind); 10] = [
 /// The default value of `stall`.
 const STALL: Duration = Duration::from_millis(500);
 /// The name of the metadata log.
-pub(in crate::scenario) const METADATA: &str = "__cluster_metadata";
+pub(crate) const METADATA: &str = "__cluster_metadata";
 
 /// Parses `disk = { of = …, fault = …, file = …, times = … }`.
-pub(in crate::scenario) fn disk(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
+pub(crate) fn disk(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     let table = item.table(&DISK_FAULT)?;
     let of = table.need("of");
     let targets = side(scope, &of, allowed_targets(item))?;
@@ -99,7 +99,7 @@ fn failing(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<FileSpec> {
 }
 
 /// Parses `lose-file = { of = …, file = … }`.
-pub(in crate::scenario) fn lose_file(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
+pub(crate) fn lose_file(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     let table = item.table(&LOSE_FILE)?;
     let of = table.need("of");
     let target = target(scope, &of, allowed_targets(item))?;
@@ -155,7 +155,8 @@ fn kind(item: &KeyItem<'_>, name: &str) -> Read<FileKind> {
 }
 
 /// Returns the name of a disk failure, as written in the `fault` key.
-pub(crate) fn disk_fault_word(fault: DiskFault) -> &'static str {
+#[doc(hidden)]
+pub fn disk_fault_word(fault: DiskFault) -> &'static str {
     let place = FAULTS.iter().position(|other| *other == fault);
     place.and_then(|place| DISK_WORDS.get(place).copied()).expect("every disk fault has a name")
 }

@@ -3,14 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::check::CLAIMS;
-use crate::scenario::changes::settings::Given;
-use crate::scenario::error::Read;
-use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::format::tables::{EXPECT, RULE};
-use crate::scenario::parts::allowance::Allowance;
-use crate::scenario::parts::model::{Expectation, RuleBlock, Scenario};
-use crate::scenario::reader::counts::counts;
+use crate::changes::settings::Given;
+use crate::error::Read;
+use crate::format::document::{KeyItem, ReadTable};
+use crate::format::tables::{EXPECT, RULE};
+use crate::parts::allowance::Allowance;
+use crate::parts::model::{Expectation, RuleBlock, Scenario};
+use crate::reader::counts::counts;
+use tribunal_checks::check::CLAIMS;
 
 /// The names of the checks that an expectation can list.
 pub const CHECKS: &[&str] = &check_names();
@@ -56,7 +56,7 @@ fn sorted(settings: &[(String, String)]) -> Vec<&(String, String)> {
     sorted
 }
 
-pub(in crate::scenario) fn expectation(item: Option<&KeyItem<'_>>) -> Read<Expectation> {
+pub(crate) fn expectation(item: Option<&KeyItem<'_>>) -> Read<Expectation> {
     let Some(item) = item else { return Ok(Expectation::default()) };
     let table = item.table(&EXPECT)?;
     let expectation = names(&table)?;
@@ -65,13 +65,13 @@ pub(in crate::scenario) fn expectation(item: Option<&KeyItem<'_>>) -> Read<Expec
 }
 
 /// A `[[rules]]` entry, along with the source locations of its settings.
-pub(in crate::scenario) struct RuleTable<'a> {
+pub(crate) struct RuleTable<'a> {
     pub block: RuleBlock,
     pub set: Vec<Given<'a>>,
 }
 
 /// Parses `[[rules]]`. The caller checks that each entry's settings can be applied.
-pub(in crate::scenario) fn rules<'a>(root: &ReadTable<'a>) -> Read<Vec<RuleTable<'a>>> {
+pub(crate) fn rules<'a>(root: &ReadTable<'a>) -> Read<Vec<RuleTable<'a>>> {
     let mut rules: Vec<RuleTable<'a>> = Vec::new();
     let (mut taken, mut names_by_settings) = (BTreeSet::new(), BTreeMap::new());
     for table in root.tables("rules", &RULE)? {

@@ -6,30 +6,30 @@
 //! Invariant: a fault that has a lasting effect either ends within the run or is explicitly declared to be permanent. This rule
 //! applies to pauses, clock drift, disk faults, response faults and the network faults `cut`, `loss`, `delay` and `duplicate`.
 
-use crate::event::CrashKind;
-use crate::ids::ProcessId;
-use crate::scenario::ORDER_TIMEOUT;
-use crate::scenario::error::{LineCounter, Read, ScenarioError};
-use crate::scenario::fault_kinds::{Bounds, Ending, FAULT_KINDS, FaultKind};
-use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::format::fault_tables::{DRIFT, DRIFT_MAX, FAULT, JUMP};
-use crate::scenario::parts::fault_model::{FaultAction, FaultSpec, Role, Target, When};
-use crate::scenario::reader::admin::command;
-use crate::scenario::reader::answers::answer;
-use crate::scenario::reader::disk_faults::{disk, lose_file};
-use crate::scenario::reader::links::{cut, delay, forget_connections, share};
-use crate::scenario::reader::releases::rolling_upgrade;
-use crate::scenario::reader::scope::NamesInScope;
-use crate::scenario::reader::target::{allowed_targets, side, side_text, target};
-use crate::scenario::reader::trigger::trigger;
-use crate::time::{Duration, Instant};
+use crate::ORDER_TIMEOUT;
+use crate::error::{LineCounter, Read, ScenarioError};
+use crate::fault_kinds::{Bounds, Ending, FAULT_KINDS, FaultKind};
+use crate::format::document::{KeyItem, ReadTable};
+use crate::format::fault_tables::{DRIFT, DRIFT_MAX, FAULT, JUMP};
+use crate::parts::fault_model::{FaultAction, FaultSpec, Role, Target, When};
+use crate::reader::admin::command;
+use crate::reader::answers::answer;
+use crate::reader::disk_faults::{disk, lose_file};
+use crate::reader::links::{cut, delay, forget_connections, share};
+use crate::reader::releases::rolling_upgrade;
+use crate::reader::scope::NamesInScope;
+use crate::reader::target::{allowed_targets, side, side_text, target};
+use crate::reader::trigger::trigger;
+use tribunal_model::event::CrashKind;
+use tribunal_model::ids::ProcessId;
+use tribunal_model::time::{Duration, Instant};
 
-pub(in crate::scenario) fn faults(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<Vec<FaultSpec>> {
+pub(crate) fn faults(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<Vec<FaultSpec>> {
     let mut lines = LineCounter::default();
     root.tables("faults", &FAULT)?.iter().map(|table| read_fault(table, scope, lines.next(table.source, &table.span))).collect()
 }
 
-pub(in crate::scenario) fn fault(table: &ReadTable<'_>, scope: &NamesInScope) -> Read<FaultSpec> {
+pub(crate) fn fault(table: &ReadTable<'_>, scope: &NamesInScope) -> Read<FaultSpec> {
     read_fault(table, scope, table.source.line(&table.span))
 }
 

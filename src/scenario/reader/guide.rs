@@ -2,22 +2,22 @@
 //! optional question.
 //!
 //! Invariant: a lesson's guide never affects a run. The scenario text in a trace omits the guide (see
-//! [`crate::scenario::format::canonical`]).
+//! [`crate::format::canonical`]).
 
-use crate::scenario::changes::settings::Given;
-use crate::scenario::error::Read;
-use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::format::shape::{Shape, TableSpec, may, must};
-use crate::scenario::parts::fault_model::When;
-use crate::scenario::parts::guide_model::{MomentSpec, QuestionSpec};
-use crate::scenario::parts::lesson_model::FlowSpec;
-use crate::scenario::reader::lesson::{LAYERS, PARTITIONS, flow};
-use crate::scenario::reader::measure::{self, measure};
-use crate::scenario::reader::scope::NamesInScope;
-use crate::scenario::reader::trigger::{self, trigger};
-use crate::time::Duration;
+use crate::changes::settings::Given;
+use crate::error::Read;
+use crate::format::document::{KeyItem, ReadTable};
+use crate::format::shape::{Shape, TableSpec, may, must};
+use crate::parts::fault_model::When;
+use crate::parts::guide_model::{MomentSpec, QuestionSpec};
+use crate::parts::lesson_model::FlowSpec;
+use crate::reader::lesson::{LAYERS, PARTITIONS, flow};
+use crate::reader::measure::{self, measure};
+use crate::reader::scope::NamesInScope;
+use crate::reader::trigger::{self, trigger};
+use tribunal_model::time::Duration;
 
-pub(in crate::scenario) const GUIDE: TableSpec = TableSpec {
+pub(crate) const GUIDE: TableSpec = TableSpec {
     title: "[[guide]]",
     doc: "A point at which the lesson's guide pauses the run to show an explanation and, optionally, a question about \
      what happens next.",
@@ -42,7 +42,7 @@ type Stop = (MomentSpec, FlowSpec);
 /// `is_changed` indicates that `--set` options override the scenario's text. With such overrides, an invalid `[[guide]]` entry is
 /// skipped instead of causing an error, so that the user can still watch the run. For example, an entry may refer to a partition
 /// that no longer exists.
-pub(in crate::scenario) fn guide(root: &ReadTable<'_>, scope: &NamesInScope, is_changed: bool) -> Read<(Vec<Stop>, Vec<String>)> {
+pub(crate) fn guide(root: &ReadTable<'_>, scope: &NamesInScope, is_changed: bool) -> Read<(Vec<Stop>, Vec<String>)> {
     let (mut moments, mut notes) = (Vec::new(), Vec::new());
     for table in root.tables("guide", &GUIDE)? {
         match moment(&table, scope, is_changed) {
@@ -102,7 +102,7 @@ fn question(table: &ReadTable<'_>, scope: &NamesInScope, when: &When) -> Read<Op
 }
 
 /// Returns the settings of every `try` key with their source locations. The caller checks that the settings can be applied.
-pub(in crate::scenario) fn settings_to_try<'a>(root: &ReadTable<'a>) -> Read<Vec<Vec<Given<'a>>>> {
+pub(crate) fn settings_to_try<'a>(root: &ReadTable<'a>) -> Read<Vec<Vec<Given<'a>>>> {
     let tables = root.tables("guide", &GUIDE)?;
     tables.iter().filter_map(|table| table.get("try")).map(|item| given(&item)).collect()
 }

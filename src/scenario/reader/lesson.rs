@@ -2,24 +2,24 @@
 //!
 //! Invariant: like the guide, this table never affects a run and is omitted from the scenario text in a trace.
 
-use crate::scenario::error::{Read, SourceText};
-use crate::scenario::format::document::{KeyItem, ReadTable, parse};
-use crate::scenario::format::shape::{KeySpec, Shape, TableSpec, may};
-use crate::scenario::format::tables::SCENARIO;
-use crate::scenario::parts::lesson_model::{FlowSpec, Layer, LessonSpec};
-use crate::scenario::parts::model::Scenario;
-use crate::scenario::reader::guide::{guide, plain_text};
-use crate::scenario::reader::scope::NamesInScope;
+use crate::error::{Read, SourceText};
+use crate::format::document::{KeyItem, ReadTable, parse};
+use crate::format::shape::{KeySpec, Shape, TableSpec, may};
+use crate::format::tables::SCENARIO;
+use crate::parts::lesson_model::{FlowSpec, Layer, LessonSpec};
+use crate::parts::model::Scenario;
+use crate::reader::guide::{guide, plain_text};
+use crate::reader::scope::NamesInScope;
 
-pub(in crate::scenario) const LAYERS: KeySpec =
+pub(crate) const LAYERS: KeySpec =
     may("layers", Shape::List(&Shape::Words(&Layer::NAMES)), "The layers that the Flow view shows. `base` is always shown.");
-pub(in crate::scenario) const PARTITIONS: KeySpec = may(
+pub(crate) const PARTITIONS: KeySpec = may(
     "partitions",
     Shape::List(&Shape::Text),
     "The partitions that the Flow view shows, such as `orders-0`. A topic name selects all partitions of the topic.",
 );
 
-pub(in crate::scenario) const LESSON: TableSpec = TableSpec {
+pub(crate) const LESSON: TableSpec = TableSpec {
     title: "[lesson]",
     doc: "The title of a lesson and what the Flow view shows. A guide stop can select other layers and partitions.",
     keys: &[
@@ -49,7 +49,7 @@ impl Scenario {
 }
 
 /// Parses `[lesson]`. If `is_changed` is set, `--set` options may have removed a partition, so unknown partitions are ignored.
-pub(in crate::scenario) fn lesson(root: &ReadTable<'_>, scope: &NamesInScope, is_changed: bool) -> Read<LessonSpec> {
+pub(crate) fn lesson(root: &ReadTable<'_>, scope: &NamesInScope, is_changed: bool) -> Read<LessonSpec> {
     let Some(item) = root.get("lesson") else { return Ok(LessonSpec::default()) };
     let table = item.table(&LESSON)?;
     let (title, next) = (table.or("title", String::new(), plain_text)?, table.or("next", String::new(), plain_text)?);
@@ -60,7 +60,7 @@ pub(in crate::scenario) fn lesson(root: &ReadTable<'_>, scope: &NamesInScope, is
 }
 
 /// Parses the keys `layers` and `partitions` of a table.
-pub(in crate::scenario) fn flow(table: &ReadTable<'_>, scope: &NamesInScope, is_changed: bool) -> Read<FlowSpec> {
+pub(crate) fn flow(table: &ReadTable<'_>, scope: &NamesInScope, is_changed: bool) -> Read<FlowSpec> {
     let layers = table.get("layers").map(|item| item.items()?.iter().map(layer).collect::<Read<Vec<_>>>()).transpose()?;
     let partitions = table.get("partitions").map(|item| {
         let items = item.items()?;

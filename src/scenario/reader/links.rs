@@ -1,14 +1,14 @@
 //! Parses the network faults in `[[faults]]`: `cut`, `loss`, `delay` and `duplicate`. The descriptions of these faults are stored
 //! in the trace and therefore affect the trace hash.
 
-use crate::scenario::error::Read;
-use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::format::fault_tables::{SHARE, SLOW};
-use crate::scenario::parts::fault_model::{FaultAction, MessageSpec, Role, Target};
-use crate::scenario::reader::messages::api_of;
-use crate::scenario::reader::scope::NamesInScope;
-use crate::scenario::reader::target::{allowed_targets, side, side_text};
-use crate::time::Duration;
+use crate::error::Read;
+use crate::format::document::{KeyItem, ReadTable};
+use crate::format::fault_tables::{SHARE, SLOW};
+use crate::parts::fault_model::{FaultAction, MessageSpec, Role, Target};
+use crate::reader::messages::api_of;
+use crate::reader::scope::NamesInScope;
+use crate::reader::target::{allowed_targets, side, side_text};
+use tribunal_model::time::Duration;
 
 struct Sides {
     from: Vec<Target>,
@@ -33,7 +33,7 @@ fn sides(whole: &KeyItem<'_>, from: &KeyItem<'_>, to: &KeyItem<'_>, scope: &Name
 }
 
 /// Parses a `forget-connections` fault and its `idle-timeout`.
-pub(in crate::scenario) fn forget_connections(
+pub(crate) fn forget_connections(
     item: &KeyItem<'_>,
     idle: Option<&KeyItem<'_>>,
     scope: &NamesInScope,
@@ -47,7 +47,7 @@ pub(in crate::scenario) fn forget_connections(
 }
 
 /// Parses a `cut` fault, which is a network partition. If the partition is intermittent, `flap` is the duration of each outage.
-pub(in crate::scenario) fn cut(
+pub(crate) fn cut(
     item: &KeyItem<'_>,
     one_way: bool,
     flap: Option<&KeyItem<'_>>,
@@ -67,7 +67,7 @@ pub(in crate::scenario) fn cut(
 }
 
 /// Parses `loss` or `duplicate`.
-pub(in crate::scenario) fn share(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
+pub(crate) fn share(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     let table = item.table(&SHARE)?;
     let Sides { from, to, from_text, to_text } = sides(item, &table.need("from"), &table.need("to"), scope)?;
     let percent = table.need("percent");
@@ -90,7 +90,7 @@ pub(in crate::scenario) fn share(item: &KeyItem<'_>, scope: &NamesInScope) -> Re
     })
 }
 
-pub(in crate::scenario) fn delay(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
+pub(crate) fn delay(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     let table = item.table(&SLOW)?;
     let Sides { from, to, from_text, to_text } = sides(item, &table.need("from"), &table.need("to"), scope)?;
     let by = table.need("by");

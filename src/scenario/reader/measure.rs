@@ -1,17 +1,17 @@
 //! Parses the subject of a guide's question, such as `ask = "leader of orders-0"`.
 
-use crate::check::{CLAIMS, claim};
-use crate::config::nearest;
-use crate::ids::{BrokerId, Offset};
-use crate::protocol::NamedPartition;
-use crate::scenario::error::Read;
-use crate::scenario::format::document::KeyItem;
-use crate::scenario::parts::guide_model::{Measure, Readers};
-use crate::scenario::reader::scope::NamesInScope;
-use crate::scenario::reader::trigger::{broker, consumer, process};
+use crate::error::Read;
+use crate::format::document::KeyItem;
+use crate::parts::guide_model::{Measure, Readers};
+use crate::reader::scope::NamesInScope;
+use crate::reader::trigger::{broker, consumer, process};
+use tribunal_checks::check::{CLAIMS, claim};
+use tribunal_model::config::nearest;
+use tribunal_model::ids::{BrokerId, Offset};
+use tribunal_model::protocol::NamedPartition;
 
 /// An example of each supported form, for the schema and for error messages.
-pub(in crate::scenario) const FORMS: &str = "The question must have one of these forms: \
+pub(crate) const FORMS: &str = "The question must have one of these forms: \
     \"leader of orders-0\", \"isr of orders-0\", \"log start of orders-0\", \"log end of orders-0 on b2\", \
     \"high watermark of orders-0 on b2\", \"record 3 in orders-0\", \"key E in orders-0\", \"offset of key E in orders-0\", \
     \"lost records of orders-0\", \"records acknowledged to p1\", \"records read by c1\", \"records processed by g1\", \"times g1 processes record 3 of orders-0\", \
@@ -21,7 +21,7 @@ pub(in crate::scenario) const FORMS: &str = "The question must have one of these
 /// The maximum size of a group whose members can be the answer to a question. The answer is stored with one bit per member.
 const MEMBERS_MAX: usize = 64;
 
-pub(in crate::scenario) fn measure(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<Measure> {
+pub(crate) fn measure(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<Measure> {
     let words: Vec<&str> = item.text()?.split_whitespace().collect();
     let partition = |text: &str| partition(item, scope, text);
     Ok(match words[..] {

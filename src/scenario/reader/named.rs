@@ -4,39 +4,39 @@ use std::collections::BTreeMap;
 
 /// Named values in the order of their definition. If a name is defined twice, the first definition is used.
 #[derive(Clone, Debug)]
-pub(in crate::scenario) struct NamedList<T> {
+pub(crate) struct NamedList<T> {
     entries: Vec<(String, T)>,
     /// The position of each name in `entries`.
     positions: BTreeMap<String, usize>,
 }
 
 impl<T> NamedList<T> {
-    pub(in crate::scenario) fn get(&self, name: &str) -> Option<&T> {
+    pub(crate) fn get(&self, name: &str) -> Option<&T> {
         self.entries.get(*self.positions.get(name)?).map(|(_, value)| value)
     }
 
-    pub(in crate::scenario) fn get_mut(&mut self, name: &str) -> Option<&mut T> {
+    pub(crate) fn get_mut(&mut self, name: &str) -> Option<&mut T> {
         self.entries.get_mut(*self.positions.get(name)?).map(|(_, value)| value)
     }
 
-    pub(in crate::scenario) fn contains(&self, name: &str) -> bool {
+    pub(crate) fn contains(&self, name: &str) -> bool {
         self.positions.contains_key(name)
     }
 
-    pub(in crate::scenario) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    pub(in crate::scenario) fn names(&self) -> impl Iterator<Item = &str> + Clone {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> + Clone {
         self.entries.iter().map(|(name, _)| name.as_str())
     }
 
-    pub(in crate::scenario) fn values(&self) -> impl Iterator<Item = &T> + Clone {
+    pub(crate) fn values(&self) -> impl Iterator<Item = &T> + Clone {
         self.entries.iter().map(|(_, value)| value)
     }
 
     /// Appends an entry, unless the list already has an entry with this name.
-    pub(in crate::scenario) fn add(&mut self, name: String, value: T) {
+    pub(crate) fn add(&mut self, name: String, value: T) {
         if !self.contains(&name) {
             self.positions.insert(name.clone(), self.entries.len());
             self.entries.push((name, value));

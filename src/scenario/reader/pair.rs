@@ -5,20 +5,20 @@
 
 use std::collections::BTreeMap;
 
-use crate::event::FaultIndex;
-use crate::scenario::changes::add::read_extended;
-use crate::scenario::error::{Read, ScenarioError, SourceText};
-use crate::scenario::fault_kinds::{FaultKind, START_KEYS, sides};
-use crate::scenario::format::canonical::normalized;
-use crate::scenario::format::document::{KeyItem, ReadTable, parse};
-use crate::scenario::format::region_tables::LINE;
-use crate::scenario::format::tables::SCENARIO;
-use crate::scenario::parts::geography::Line;
-use crate::scenario::parts::model::Scenario;
-use crate::scenario::reader::read::check_size;
-use crate::scenario::reader::regions::place_name;
-use crate::scenario::value::Document;
-use crate::time::Duration;
+use crate::changes::add::read_extended;
+use crate::error::{Read, ScenarioError, SourceText};
+use crate::fault_kinds::{FaultKind, START_KEYS, sides};
+use crate::format::canonical::normalized;
+use crate::format::document::{KeyItem, ReadTable, parse};
+use crate::format::region_tables::LINE;
+use crate::format::tables::SCENARIO;
+use crate::parts::geography::Line;
+use crate::parts::model::Scenario;
+use crate::reader::read::check_size;
+use crate::reader::regions::place_name;
+use crate::value::Document;
+use tribunal_model::event::FaultIndex;
+use tribunal_model::time::Duration;
 
 /// The text of a scenario, and the name that identifies it in error messages.
 #[derive(Clone, Debug, PartialEq, Eq)]

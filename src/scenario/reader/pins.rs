@@ -6,15 +6,15 @@
 
 use std::collections::BTreeSet;
 
-use crate::choice::{ChoiceKind, Pin, Subject};
-use crate::config::nearest;
-use crate::ids::{BrokerId, ProcessId};
-use crate::scenario::error::{Read, ScenarioError, SourceText};
-use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::format::fault_tables::CHOICE;
-use crate::scenario::parts::model::Scenario;
-use crate::scenario::reader::messages::{MESSAGE_WORDS, MESSAGES, api_of};
-use crate::scenario::reader::scope::NamesInScope;
+use crate::error::{Read, ScenarioError, SourceText};
+use crate::format::document::{KeyItem, ReadTable};
+use crate::format::fault_tables::CHOICE;
+use crate::parts::model::Scenario;
+use crate::reader::messages::{MESSAGE_WORDS, MESSAGES, api_of};
+use crate::reader::scope::NamesInScope;
+use tribunal_model::choice::{ChoiceKind, Pin, Subject};
+use tribunal_model::config::nearest;
+use tribunal_model::ids::{BrokerId, ProcessId};
 
 /// The process name of the simulator itself, which also makes some random choices.
 const WORLD: &str = "world";
@@ -53,7 +53,7 @@ impl Scenario {
     }
 }
 
-pub(in crate::scenario) fn choices(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<Vec<Pin>> {
+pub(crate) fn choices(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<Vec<Pin>> {
     let mut pins: Vec<Pin> = Vec::new();
     let mut pinned = BTreeSet::new();
     for table in root.tables("choices", &CHOICE)? {
@@ -199,7 +199,7 @@ fn answer_of(kind: ChoiceKind, text: &str) -> Result<u64, PinError> {
     if let Ok(number) = text.parse::<u64>() {
         return Ok(number);
     }
-    crate::scenario::reader::amount::time(text)
+    crate::reader::amount::time(text)
         .map(|span| span.0)
         .map_err(|_| (format!("`{}` cannot be `{text}`", kind.name()), "expected a number, or a time such as `5ms`".to_owned()))
 }

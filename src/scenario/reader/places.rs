@@ -1,19 +1,14 @@
 //! Resolves fault targets that name a region or a cluster, such as `west`, `region(west)` and `west/b1`.
 
-use crate::ids::ProcessId;
-use crate::scenario::error::Read;
-use crate::scenario::fault_kinds::{AllowedTargets, is_link_end};
-use crate::scenario::format::document::KeyItem;
-use crate::scenario::reader::scope::NamesInScope;
+use crate::error::Read;
+use crate::fault_kinds::{AllowedTargets, is_link_end};
+use crate::format::document::KeyItem;
+use crate::reader::scope::NamesInScope;
+use tribunal_model::ids::ProcessId;
 
 /// Returns the processes in a region or cluster, excluding processes that the fault cannot affect. Returns `None` if `text` does
 /// not name a region or cluster.
-pub(in crate::scenario) fn place(
-    scope: &NamesInScope,
-    item: &KeyItem<'_>,
-    text: &str,
-    wanted: AllowedTargets,
-) -> Read<Option<Vec<ProcessId>>> {
+pub(crate) fn place(scope: &NamesInScope, item: &KeyItem<'_>, text: &str, wanted: AllowedTargets) -> Read<Option<Vec<ProcessId>>> {
     let in_brackets = text.strip_prefix("region(").and_then(|rest| rest.strip_suffix(')'));
     let name = in_brackets.unwrap_or(text);
     let geography = &scope.geography;
@@ -44,7 +39,7 @@ pub(in crate::scenario) fn place(
 }
 
 /// Removes this cluster's name from the start of a target. Returns an error if the target starts with the other cluster's name.
-pub(in crate::scenario) fn within_cluster<'t>(scope: &NamesInScope, item: &KeyItem<'_>, text: &'t str) -> Read<&'t str> {
+pub(crate) fn within_cluster<'t>(scope: &NamesInScope, item: &KeyItem<'_>, text: &'t str) -> Read<&'t str> {
     match (&scope.geography.line, text.split_once('/')) {
         (Some(line), Some((cluster, rest))) if cluster == line.from => Ok(rest),
         (Some(line), Some((cluster, _))) if cluster == line.to => Err(of_other_cluster(item, cluster)),
@@ -52,7 +47,7 @@ pub(in crate::scenario) fn within_cluster<'t>(scope: &NamesInScope, item: &KeyIt
     }
 }
 
-fn of_other_cluster(item: &KeyItem<'_>, cluster: &str) -> crate::scenario::ScenarioError {
+fn of_other_cluster(item: &KeyItem<'_>, cluster: &str) -> crate::ScenarioError {
     let wrong = item.bad(format!("`{}` belongs to the other cluster", item.written()));
     wrong.help(format!("move this fault to the scenario of `{cluster}`; this scenario can target only the link to that cluster"))
 }

@@ -7,49 +7,51 @@ use std::path::Path;
 
 use toml::de::DeTable;
 
-use crate::choice::Luck;
-use crate::client::admin::AdminSetup;
-use crate::config::known::{HIDDEN, is_password};
-use crate::config::{Profile, Value};
+use crate::changes::settings::{Given, Settings};
 use crate::encoding::read_text;
-use crate::scenario::changes::settings::{Given, Settings};
-use crate::scenario::error::{Read, ScenarioError, SourceText};
-use crate::scenario::format::canonical::normalized;
-use crate::scenario::format::document::{KeyItem, ReadTable, parse};
-use crate::scenario::format::limits;
-use crate::scenario::format::passwords::hide_passwords;
-use crate::scenario::format::tables::{EDITION_MAX, SCENARIO};
-use crate::scenario::parts::geography::Geography;
-use crate::scenario::parts::model::{Expectation, Functions, Scenario, ScenarioKind};
-use crate::scenario::parts::security_model::TokenSpec;
-use crate::scenario::reader::admin::{admin, topic_sizes, without_effect};
-use crate::scenario::reader::chaos::{ReadChaos, chaos, check_operator_actions};
-use crate::scenario::reader::client_names::{ADMIN_ID, ClientNames};
-use crate::scenario::reader::clients::Clients;
-use crate::scenario::reader::cluster::{cluster, servers, variants};
-use crate::scenario::reader::expect::{RuleTable, expectation, rules};
-use crate::scenario::reader::faults::faults;
-use crate::scenario::reader::guide::{guide, settings_to_try};
-use crate::scenario::reader::lesson::lesson;
-use crate::scenario::reader::pair::ScenarioFile;
-use crate::scenario::reader::pins::choices;
-use crate::scenario::reader::regions::{geography, set_client_racks, set_racks};
-use crate::scenario::reader::releases::releases;
-use crate::scenario::reader::scope::{NamesInScope, all_topics};
-use crate::scenario::reader::security::{security, users};
-use crate::scenario::reader::services::services;
-use crate::scenario::reader::timing::{clocks, disk, network};
-use crate::scenario::reader::topics::{auto_created, topics};
-use crate::scenario::reader::vary::vary;
-use crate::scenario::value::Document;
-use crate::time::{Duration, Instant};
+use crate::error::{Read, ScenarioError, SourceText};
+use crate::format::canonical::normalized;
+use crate::format::document::{KeyItem, ReadTable, parse};
+use crate::format::limits;
+use crate::format::passwords::hide_passwords;
+use crate::format::tables::{EDITION_MAX, SCENARIO};
+use crate::parts::geography::Geography;
+use crate::parts::model::{Expectation, Functions, Scenario, ScenarioKind};
+use crate::parts::security_model::TokenSpec;
+use crate::reader::admin::{admin, topic_sizes, without_effect};
+use crate::reader::chaos::{ReadChaos, chaos, check_operator_actions};
+use crate::reader::client_names::{ADMIN_ID, ClientNames};
+use crate::reader::clients::Clients;
+use crate::reader::cluster::{cluster, servers, variants};
+use crate::reader::expect::{RuleTable, expectation, rules};
+use crate::reader::faults::faults;
+use crate::reader::guide::{guide, settings_to_try};
+use crate::reader::lesson::lesson;
+use crate::reader::pair::ScenarioFile;
+use crate::reader::pins::choices;
+use crate::reader::regions::{geography, set_client_racks, set_racks};
+use crate::reader::releases::releases;
+use crate::reader::scope::{NamesInScope, all_topics};
+use crate::reader::security::{security, users};
+use crate::reader::services::services;
+use crate::reader::timing::{clocks, disk, network};
+use crate::reader::topics::{auto_created, topics};
+use crate::reader::vary::vary;
+use crate::value::Document;
+use tribunal_kafka::client::admin::AdminSetup;
+use tribunal_model::choice::Luck;
+use tribunal_model::config::known::{HIDDEN, is_password};
+use tribunal_model::config::{Profile, Value};
+use tribunal_model::time::{Duration, Instant};
 
 /// The maximum size of a scenario in bytes. The limit is large enough for the scenario of a long `tribunal shell` session.
-pub(crate) const BYTES_MAX: u64 = 16 << 20;
-pub(crate) const DURATION_MAX: Duration = Duration::from_secs(30 * 86_400);
+#[doc(hidden)]
+pub const BYTES_MAX: u64 = 16 << 20;
+#[doc(hidden)]
+pub const DURATION_MAX: Duration = Duration::from_secs(30 * 86_400);
 
 /// The values of `kind`, in the order of [`KIND_VALUES`].
-pub(in crate::scenario) const KINDS: &[&str] = &["story", "rule", "config", "boundary", "false-alarm", "measure", "chaos"];
+pub(crate) const KINDS: &[&str] = &["story", "rule", "config", "boundary", "false-alarm", "measure", "chaos"];
 const KIND_VALUES: [ScenarioKind; 7] = [
     ScenarioKind::Story,
     ScenarioKind::Rule,
@@ -86,7 +88,8 @@ impl Scenario {
     ///
     /// These values are parsed on demand, because the public types have no field for them. They were validated when the scenario
     /// was read.
-    pub(crate) fn tokens(&self, seed: u64) -> Vec<TokenSpec> {
+    #[doc(hidden)]
+    pub fn tokens(&self, seed: u64) -> Vec<TokenSpec> {
         let read = || -> Read<Vec<TokenSpec>> {
             let source = SourceText::new(&self.file, &self.text);
             let document = parse(source)?;
@@ -133,7 +136,7 @@ fn too_large() -> String {
 }
 
 /// Returns an error if the text is too large or empty.
-pub(in crate::scenario) fn check_size(text: &str, file: &str) -> Read<()> {
+pub(crate) fn check_size(text: &str, file: &str) -> Read<()> {
     if u64::try_from(text.len()).unwrap_or(u64::MAX) > BYTES_MAX {
         return Err(ScenarioError::without_text(file, too_large()));
     }
@@ -144,13 +147,13 @@ pub(in crate::scenario) fn check_size(text: &str, file: &str) -> Read<()> {
     Ok(())
 }
 
-pub(in crate::scenario) fn read_with(text: &str, file: &str, settings: &[(String, String)]) -> Read<Scenario> {
+pub(crate) fn read_with(text: &str, file: &str, settings: &[(String, String)]) -> Read<Scenario> {
     check_size(text, file)?;
     read_parts(&normalized(text), file, settings, true)
 }
 
 /// Reparses a validated scenario with the settings that were randomly chosen for a run.
-pub(in crate::scenario) fn read_drawn(text: &str, file: &str, settings: &[(String, String)]) -> Read<Scenario> {
+pub(crate) fn read_drawn(text: &str, file: &str, settings: &[(String, String)]) -> Read<Scenario> {
     read_parts(text, file, settings, false)
 }
 
@@ -160,7 +163,7 @@ fn read_parts(text: &str, file: &str, settings: &[(String, String)], tries_all: 
     read_root(source, parse(source)?.get_ref(), settings, tries_all)
 }
 
-pub(in crate::scenario) fn read_document(document: &Document, file: &str, settings: &[(String, String)]) -> Read<Scenario> {
+pub(crate) fn read_document(document: &Document, file: &str, settings: &[(String, String)]) -> Read<Scenario> {
     check_size(&document.text, file)?;
     read_root(SourceText::new(file, &document.text), &document.values(), settings, true)
 }
@@ -395,7 +398,7 @@ fn duration(root: &ReadTable<'_>) -> Read<Duration> {
 
 /// Configures the admin client with Kafka's defaults: `request.timeout.ms` is 30 s, `retry.backoff.ms` is 100 ms and
 /// `default.api.timeout.ms` is 60 s.
-fn admin_setup(clients: &ClientNames, profile: Profile, bootstrap: Vec<crate::ids::BrokerId>) -> AdminSetup {
+fn admin_setup(clients: &ClientNames, profile: Profile, bootstrap: Vec<tribunal_model::ids::BrokerId>) -> AdminSetup {
     let admin = clients.all.iter().find(|(name, _)| name == ADMIN_ID);
     let process = admin.map(|(_, process)| *process).expect("every scenario has an admin client");
     let ms = |kafka: u64| match profile {

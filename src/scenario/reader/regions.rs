@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::config::nearest;
-use crate::ids::ProcessId;
-use crate::scenario::error::{Read, ScenarioError};
-use crate::scenario::format::document::{KeyItem, ReadTable, TableEntry};
-use crate::scenario::format::region_tables::{LINE, REGION};
-use crate::scenario::format::tables::{CLUSTER, NETWORK};
-use crate::scenario::parts::geography::{Geography, Line, Region};
-use crate::scenario::parts::model::{Cluster, ConsumerSpec};
-use crate::scenario::reader::client_names::{ADMIN_ID, is_reserved};
-use crate::scenario::reader::scope::NamesInScope;
-use crate::time::Duration;
+use crate::error::{Read, ScenarioError};
+use crate::format::document::{KeyItem, ReadTable, TableEntry};
+use crate::format::region_tables::{LINE, REGION};
+use crate::format::tables::{CLUSTER, NETWORK};
+use crate::parts::geography::{Geography, Line, Region};
+use crate::parts::model::{Cluster, ConsumerSpec};
+use crate::reader::client_names::{ADMIN_ID, is_reserved};
+use crate::reader::scope::NamesInScope;
+use tribunal_model::config::nearest;
+use tribunal_model::ids::ProcessId;
+use tribunal_model::time::Duration;
 
 /// The maximum number of regions. The limit is low because a scenario must specify a round-trip time for every pair of regions.
 const REGIONS_MAX: usize = 16;
@@ -22,7 +22,7 @@ const DISTANCE_MAX: Duration = Duration::from_secs(10);
 /// The maximum length of a name, which matches the limit for application names in a session.
 const NAME_MAX: usize = 60;
 
-pub(in crate::scenario) fn geography(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<Geography> {
+pub(crate) fn geography(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<Geography> {
     let line = root.get("line").map(|item| line(root, &item, scope)).transpose()?;
     let tables = root.tables("regions", &REGION)?;
     if let Some(table) = tables.get(REGIONS_MAX) {
@@ -54,7 +54,7 @@ pub(in crate::scenario) fn geography(root: &ReadTable<'_>, scope: &NamesInScope)
 }
 
 /// Sets the rack of each server to the name of its region.
-pub(in crate::scenario) fn set_racks(cluster: &mut Cluster, geography: &Geography) {
+pub(crate) fn set_racks(cluster: &mut Cluster, geography: &Geography) {
     if geography.regions.is_empty() {
         return;
     }
@@ -67,14 +67,14 @@ pub(in crate::scenario) fn set_racks(cluster: &mut Cluster, geography: &Geograph
 
 /// Sets each consumer's `client.rack` to its region, unless the key is already set. The brokers' `replica.selector.class`
 /// determines whether the consumer fetches from a replica in that region (KIP-392).
-pub(in crate::scenario) fn set_client_racks(consumers: &mut [ConsumerSpec], geography: &Geography) {
+pub(crate) fn set_client_racks(consumers: &mut [ConsumerSpec], geography: &Geography) {
     for setup in consumers.iter_mut().map(|consumer| &mut consumer.setup).filter(|setup| setup.config.client_rack.is_none()) {
         setup.config.client_rack = geography.region_of(setup.process).map(|region| Arc::new(region.name.clone()));
     }
 }
 
 /// Parses the name of a region or a cluster. A fault can use a region or cluster name in place of a process name.
-pub(in crate::scenario) fn place_name(item: &KeyItem<'_>, what: &str) -> Read<String> {
+pub(crate) fn place_name(item: &KeyItem<'_>, what: &str) -> Read<String> {
     let name = item.text()?;
     let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-');
     if !name.starts_with(|letter: char| letter.is_ascii_alphabetic()) || !name.chars().all(is_legal) || name.len() > NAME_MAX {

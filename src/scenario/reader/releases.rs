@@ -1,23 +1,23 @@
 //! Parses the `kafka` keys of individual servers and clients, and the `rolling-upgrade` action of `[[faults]]`.
 
-use crate::config::{Owner, Release, Variants};
-use crate::scenario::changes::settings::Settings;
-use crate::scenario::error::Read;
-use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::format::fault_tables::UPGRADE;
-use crate::scenario::format::tables::SERVER;
-use crate::scenario::parts::fault_model::{FaultAction, Target};
-use crate::scenario::parts::releases::MixedReleases;
-use crate::scenario::reader::scope::NamesInScope;
-use crate::scenario::reader::target::{allowed_targets, side, side_text};
-use crate::time::Duration;
+use crate::changes::settings::Settings;
+use crate::error::Read;
+use crate::format::document::{KeyItem, ReadTable};
+use crate::format::fault_tables::UPGRADE;
+use crate::format::tables::SERVER;
+use crate::parts::fault_model::{FaultAction, Target};
+use crate::parts::releases::MixedReleases;
+use crate::reader::scope::NamesInScope;
+use crate::reader::target::{allowed_targets, side, side_text};
+use tribunal_model::config::{Owner, Release, Variants};
+use tribunal_model::time::Duration;
 
-pub(in crate::scenario) fn release(item: &KeyItem<'_>) -> Read<Release> {
+pub(crate) fn release(item: &KeyItem<'_>) -> Read<Release> {
     Release::named(item.text()?).ok_or_else(|| item.bad(format!("unknown Kafka release `{}`", item.written())))
 }
 
 /// Collects the releases in `[[servers]]`, and the settings that take precedence over the defaults of any release.
-pub(in crate::scenario) fn releases(root: &ReadTable<'_>, scope: &NamesInScope, settings: &Settings<'_>) -> Read<MixedReleases> {
+pub(crate) fn releases(root: &ReadTable<'_>, scope: &NamesInScope, settings: &Settings<'_>) -> Read<MixedReleases> {
     let keys_of = |table: Option<KeyItem<'_>>| -> Read<Vec<String>> {
         Ok(table.map_or(Ok(Vec::new()), |table| table.entries())?.iter().map(|entry| entry.item.key.to_owned()).collect())
     };
@@ -36,17 +36,14 @@ pub(in crate::scenario) fn releases(root: &ReadTable<'_>, scope: &NamesInScope, 
     }
     // Only the keys whose defaults differ between releases matter. Without the others, a scenario that states a default equals a
     // scenario that omits it.
-    let varies = |key: &str| Release::latest().defaults(Owner::Broker, crate::config::Profile::Kafka).any(|(name, _)| name == key);
+    let varies =
+        |key: &str| Release::latest().defaults(Owner::Broker, tribunal_model::config::Profile::Kafka).any(|(name, _)| name == key);
     releases.explicit_keys.retain(|(_, key)| varies(key));
     Ok(releases)
 }
 
 /// Parses `rolling-upgrade = { to = …, of = … }`.
-pub(in crate::scenario) fn rolling_upgrade(
-    item: &KeyItem<'_>,
-    between: Duration,
-    scope: &NamesInScope,
-) -> Read<(FaultAction, String)> {
+pub(crate) fn rolling_upgrade(item: &KeyItem<'_>, between: Duration, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     let table = item.table(&UPGRADE)?;
     let to = table.need("to");
     let (targets, who) = match table.get("of") {

@@ -1,21 +1,21 @@
 //! The names of the processes, racks, regions, groups and topics that the parts of a scenario can refer to.
 
-use crate::config::{BrokerConfig, nearest};
-use crate::event::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, is_internal};
-use crate::ids::{BrokerId, PartitionIndex, ProcessId};
-use crate::scenario::error::Read;
-use crate::scenario::format::document::KeyItem;
-use crate::scenario::parts::geography::Geography;
-use crate::scenario::parts::model::{Cluster, Scenario};
-use crate::scenario::parts::security_model::{TokenSpec, UserSpec};
-use crate::scenario::reader::admin::topic_sizes;
-use crate::scenario::reader::client_names::ClientNames;
-use crate::scenario::reader::named::NamedList;
-use crate::scenario::reader::topics::auto_created_partitions;
-use crate::time::{Duration, Instant};
+use crate::error::Read;
+use crate::format::document::KeyItem;
+use crate::parts::geography::Geography;
+use crate::parts::model::{Cluster, Scenario};
+use crate::parts::security_model::{TokenSpec, UserSpec};
+use crate::reader::admin::topic_sizes;
+use crate::reader::client_names::ClientNames;
+use crate::reader::named::NamedList;
+use crate::reader::topics::auto_created_partitions;
+use tribunal_model::config::{BrokerConfig, nearest};
+use tribunal_model::event::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, is_internal};
+use tribunal_model::ids::{BrokerId, PartitionIndex, ProcessId};
+use tribunal_model::time::{Duration, Instant};
 
 #[derive(Clone, Debug)]
-pub(in crate::scenario) struct NamesInScope {
+pub(crate) struct NamesInScope {
     /// The cluster, against which the admin commands in faults are validated.
     pub cluster: Cluster,
     /// All brokers in ascending order, including spare brokers.
@@ -52,7 +52,7 @@ impl Scenario {
 
 impl NamesInScope {
     /// Collects the names that an already parsed scenario defines.
-    pub(in crate::scenario) fn of(scenario: &Scenario) -> Self {
+    pub(crate) fn of(scenario: &Scenario) -> Self {
         let clients = ClientNames::of(scenario);
         let writes = scenario.consumers.iter().filter_map(|consumer| consumer.setup.application.writes.as_ref());
         let mut configs =
@@ -81,39 +81,39 @@ impl NamesInScope {
     }
 
     /// Returns the brokers, followed by the dedicated controllers.
-    pub(in crate::scenario) fn servers(&self) -> impl Iterator<Item = ProcessId> {
+    pub(crate) fn servers(&self) -> impl Iterator<Item = ProcessId> {
         let brokers = self.brokers.iter().copied().map(ProcessId::Broker);
         brokers.chain(self.controllers.iter().copied().filter(|process| matches!(process, ProcessId::Controller(_))))
     }
 
-    pub(in crate::scenario) fn broker_ids(&self) -> Vec<BrokerId> {
+    pub(crate) fn broker_ids(&self) -> Vec<BrokerId> {
         self.brokers.clone()
     }
 
-    pub(in crate::scenario) fn process_named(&self, name: &str) -> Option<ProcessId> {
+    pub(crate) fn process_named(&self, name: &str) -> Option<ProcessId> {
         // A client cannot have the name of a server (see `client_id`).
         let client = self.clients.by_name.get(name).copied();
         client.or_else(|| self.servers().find(|server| server.to_string() == name))
     }
 
-    pub(in crate::scenario) fn name_of(&self, process: ProcessId) -> String {
+    pub(crate) fn name_of(&self, process: ProcessId) -> String {
         let client = self.clients.all.binary_search_by_key(&process, |(_, client)| *client).ok();
         let client = client.and_then(|position| self.clients.all.get(position));
         client.map_or_else(|| process.to_string(), |(name, _)| name.clone())
     }
 
-    pub(in crate::scenario) fn process(&self, item: &KeyItem<'_>) -> Read<ProcessId> {
+    pub(crate) fn process(&self, item: &KeyItem<'_>) -> Read<ProcessId> {
         let name = item.text()?;
         self.process_named(name).ok_or_else(|| item.bad(format!("unknown process `{name}`")).help(self.known_processes(name)))
     }
 
     /// Returns the consumers in a group, or `None` if the group does not exist.
-    pub(in crate::scenario) fn members(&self, group: &str) -> Option<&[ProcessId]> {
+    pub(crate) fn members(&self, group: &str) -> Option<&[ProcessId]> {
         self.clients.groups.get(group).map(Vec::as_slice)
     }
 
     /// Validates a group name that appears in `item`.
-    pub(in crate::scenario) fn group_in(&self, item: &KeyItem<'_>, name: &str) -> Read<String> {
+    pub(crate) fn group_in(&self, item: &KeyItem<'_>, name: &str) -> Read<String> {
         if self.has_applications || self.members(name).is_some() {
             return Ok(name.to_owned());
         }
@@ -127,12 +127,12 @@ impl NamesInScope {
     }
 
     /// Returns the clients of the table with the given ID, if that table uses `count` to define several clients.
-    pub(in crate::scenario) fn clients_of_table(&self, id: &str) -> Option<&[ProcessId]> {
+    pub(crate) fn clients_of_table(&self, id: &str) -> Option<&[ProcessId]> {
         self.clients.tables.get(id).map(Vec::as_slice)
     }
 
     /// Returns a suggestion for an unknown process name.
-    pub(in crate::scenario) fn known_processes(&self, wrong: &str) -> String {
+    pub(crate) fn known_processes(&self, wrong: &str) -> String {
         if let Some(clients) = self.clients_of_table(wrong) {
             return format!("`{wrong}` refers to several clients, {wrong}-1 to {wrong}-{}", clients.len());
         }
@@ -152,18 +152,18 @@ impl NamesInScope {
         format!("the processes are {}", names.join(", "))
     }
 
-    pub(in crate::scenario) fn topic(&self, item: &KeyItem<'_>) -> Read<String> {
+    pub(crate) fn topic(&self, item: &KeyItem<'_>) -> Read<String> {
         self.topic_in(item, item.text()?)
     }
 
     /// Validates a topic name that appears in `item`.
-    pub(in crate::scenario) fn topic_in(&self, item: &KeyItem<'_>, text: &str) -> Read<String> {
+    pub(crate) fn topic_in(&self, item: &KeyItem<'_>, text: &str) -> Read<String> {
         let is_there = self.topics.contains(text);
         if is_there { Ok(text.to_owned()) } else { Err(self.no_topic(item, text)) }
     }
 
     /// Parses a topic (`orders`) or a partition (`orders-0`). If a topic named `orders-0` exists, the text refers to that topic.
-    pub(in crate::scenario) fn topic_or_partition(&self, item: &KeyItem<'_>) -> Read<(String, Option<PartitionIndex>)> {
+    pub(crate) fn topic_or_partition(&self, item: &KeyItem<'_>) -> Read<(String, Option<PartitionIndex>)> {
         let text = item.text()?;
         if self.topics.contains(text) {
             return Ok((text.to_owned(), None));
@@ -172,7 +172,7 @@ impl NamesInScope {
     }
 
     /// Returns a warning for each topic whose name is also the name of a partition.
-    pub(in crate::scenario) fn ambiguous_names(&self) -> Vec<String> {
+    pub(crate) fn ambiguous_names(&self) -> Vec<String> {
         let note = |name: &str| {
             let (topic, number) = name.rsplit_once('-')?;
             let number: u32 = number.parse().ok()?;
@@ -187,12 +187,12 @@ impl NamesInScope {
     }
 
     /// Parses a partition such as `orders-0`.
-    pub(in crate::scenario) fn partition(&self, item: &KeyItem<'_>) -> Read<(String, PartitionIndex)> {
+    pub(crate) fn partition(&self, item: &KeyItem<'_>) -> Read<(String, PartitionIndex)> {
         self.partition_in(item, item.text()?)
     }
 
     /// Parses a partition such as `orders-0` that appears in `item`.
-    pub(in crate::scenario) fn partition_in(&self, item: &KeyItem<'_>, text: &str) -> Read<(String, PartitionIndex)> {
+    pub(crate) fn partition_in(&self, item: &KeyItem<'_>, text: &str) -> Read<(String, PartitionIndex)> {
         // Topic names may contain `-`, so the partition number follows the last `-`.
         let parts = text.rsplit_once('-').and_then(|(topic, number)| Some((topic, number.parse::<u32>().ok()?)));
         let Some((topic, partition)) = parts else {
@@ -215,7 +215,7 @@ impl NamesInScope {
         Ok((topic.to_owned(), PartitionIndex(partition)))
     }
 
-    fn no_topic(&self, item: &KeyItem<'_>, topic: &str) -> crate::scenario::ScenarioError {
+    fn no_topic(&self, item: &KeyItem<'_>, topic: &str) -> crate::ScenarioError {
         let wrong = item.bad(format!("unknown topic `{topic}`"));
         let all = self.topics.names();
         let names = all.clone().filter(|name| !(self.has_applications && is_internal(name)));
@@ -229,19 +229,19 @@ impl NamesInScope {
     }
 
     /// Parses a start time, which must be before the end of the run.
-    pub(in crate::scenario) fn moment(&self, item: &KeyItem<'_>) -> Read<Instant> {
+    pub(crate) fn moment(&self, item: &KeyItem<'_>) -> Read<Instant> {
         let at = Instant::ZERO.plus(item.time()?);
         if at < self.end { Ok(at) } else { Err(self.past_the_end(item, &format!("`{}` is {}", item.key, item.written()))) }
     }
 
     /// Parses an end time, which must fall within the run.
-    pub(in crate::scenario) fn until(&self, item: &KeyItem<'_>) -> Read<Instant> {
+    pub(crate) fn until(&self, item: &KeyItem<'_>) -> Read<Instant> {
         let at = Instant::ZERO.plus(item.time()?);
         if at <= self.end { Ok(at) } else { Err(self.past_the_end(item, &format!("`{}` is {}", item.key, item.written()))) }
     }
 
     /// Parses the duration of a fault that starts at `from`. The fault must not outlast the run.
-    pub(in crate::scenario) fn lasting(&self, item: &KeyItem<'_>, from: Instant) -> Read<Duration> {
+    pub(crate) fn lasting(&self, item: &KeyItem<'_>, from: Instant) -> Read<Duration> {
         let span = item.time()?;
         let over = from.plus(span);
         if over <= self.end {
@@ -251,7 +251,7 @@ impl NamesInScope {
         Err(self.past_the_end(item, &what))
     }
 
-    fn past_the_end(&self, item: &KeyItem<'_>, what: &str) -> crate::scenario::ScenarioError {
+    fn past_the_end(&self, item: &KeyItem<'_>, what: &str) -> crate::ScenarioError {
         item.bad(format!("{what}, but the run ends at {}s", seconds(self.end)))
             .help("increase `duration`, or choose an earlier time")
     }
@@ -268,7 +268,7 @@ fn auto_created_topics(scenario: &Scenario) -> Vec<(String, u32)> {
 }
 
 /// Adds the internal topics that the scenario's groups and transactions use. External applications and services may use all of them.
-pub(in crate::scenario) fn all_topics(
+pub(crate) fn all_topics(
     made: NamedList<u32>,
     clients: &ClientNames,
     config: &BrokerConfig,
@@ -291,7 +291,7 @@ pub(in crate::scenario) fn all_topics(
 }
 
 /// Formats a time as decimal seconds without trailing zeros.
-pub(in crate::scenario) fn seconds(at: Instant) -> String {
+pub(crate) fn seconds(at: Instant) -> String {
     let text = format!("{}.{:06}", at.0 / 1_000_000, at.0 % 1_000_000);
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }

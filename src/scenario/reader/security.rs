@@ -2,23 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::config::{BrokerConfig, Owner, nearest};
-use crate::ids::ProcessId;
-use crate::protocol::{
+use crate::changes::overlay::TableOverlay;
+use crate::changes::settings::{Given, Settings};
+use crate::error::{Read, ScenarioError};
+use crate::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
+use crate::format::document::{KeyItem, ReadTable};
+use crate::format::security_tables::{CERTIFICATE, USER};
+use crate::parts::fault_model::FaultAction;
+use crate::parts::security_model::{Holder, Security, SecurityFault, TokenSpec, UserSpec, Validity};
+use crate::reader::client_names::names_of;
+use crate::reader::scope::NamesInScope;
+use tribunal_model::config::{BrokerConfig, Owner, nearest};
+use tribunal_model::ids::ProcessId;
+use tribunal_model::protocol::{
     AlterUserScramCredentialsRequest, CreateAclsRequest, CredentialChange, DeleteAclsRequest, DescribeAclsRequest, Request,
 };
-use crate::scenario::changes::overlay::TableOverlay;
-use crate::scenario::changes::settings::{Given, Settings};
-use crate::scenario::error::{Read, ScenarioError};
-use crate::scenario::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
-use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::format::security_tables::{CERTIFICATE, USER};
-use crate::scenario::parts::fault_model::FaultAction;
-use crate::scenario::parts::security_model::{Holder, Security, SecurityFault, TokenSpec, UserSpec, Validity};
-use crate::scenario::reader::client_names::names_of;
-use crate::scenario::reader::scope::NamesInScope;
-use crate::security::{Acl, AclFilter, CLUSTER_NAME, Operation, ResourceKind, WILDCARD, principal_of};
-use crate::time::Duration;
+use tribunal_model::security::{Acl, AclFilter, CLUSTER_NAME, Operation, ResourceKind, WILDCARD, principal_of};
+use tribunal_model::time::Duration;
 
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const NAME_MAX: usize = 64;
@@ -29,7 +29,7 @@ const LIFETIME_MIN: Duration = Duration::from_secs(1);
 const LIFETIME_MAX: Duration = Duration::from_secs(365 * 86_400);
 
 /// Parses `[[users]]` and their token settings, and configures the servers to authorize requests.
-pub(in crate::scenario) fn users(
+pub(crate) fn users(
     root: &ReadTable<'_>,
     settings: &Settings<'_>,
     config: &mut BrokerConfig,
@@ -203,7 +203,7 @@ impl NamesInScope {
 }
 
 /// Parses `[[certificates]]` and the `user` key of each client.
-pub(in crate::scenario) fn security(root: &ReadTable<'_>, scope: &NamesInScope, settings: &Settings<'_>) -> Read<Security> {
+pub(crate) fn security(root: &ReadTable<'_>, scope: &NamesInScope, settings: &Settings<'_>) -> Read<Security> {
     let mut certificates: Vec<(Holder, Validity)> = Vec::new();
     for table in root.tables("certificates", &CERTIFICATE)? {
         let of = table.need("of");
@@ -268,7 +268,7 @@ fn users_of_clients(root: &ReadTable<'_>, scope: &NamesInScope, settings: &Setti
 }
 
 /// Parses the fault actions `revoke`, `change-password`, `renew-certificate` and `token-outage`.
-pub(in crate::scenario) fn fault(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
+pub(crate) fn fault(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     let written = item.text()?;
     let (fault, text) = match item.key {
         "change-password" => (SecurityFault::ChangePassword(scope.user(item)?), format!("change the password of {written}")),
@@ -306,7 +306,7 @@ pub(in crate::scenario) fn fault(item: &KeyItem<'_>, scope: &NamesInScope) -> Re
 }
 
 /// Parses a security-related `[[admin]]` command. Returns `None` for any other command.
-pub(in crate::scenario) fn admin_request(item: &KeyItem<'_>, words: &[&str]) -> Read<Option<Request>> {
+pub(crate) fn admin_request(item: &KeyItem<'_>, words: &[&str]) -> Read<Option<Request>> {
     Ok(Some(match *words {
         [verb @ ("allow" | "deny"), user, ref words @ ..] if words.len() > 1 => {
             CreateAclsRequest { acls: right(item, words, user_name(item, user)?, verb == "allow")? }.into()

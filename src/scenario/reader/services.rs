@@ -1,15 +1,15 @@
 //! Parses `[[services]]`, which lists the custom programs that a test runs in the simulation.
 
-use crate::client::service::ServiceSetup;
-use crate::config::Variants;
-use crate::scenario::error::Read;
-use crate::scenario::format::client_tables::SERVICE;
-use crate::scenario::format::document::ReadTable;
-use crate::scenario::parts::model::ServiceSpec;
-use crate::scenario::reader::scope::NamesInScope;
-use crate::time::Instant;
+use crate::error::Read;
+use crate::format::client_tables::SERVICE;
+use crate::format::document::ReadTable;
+use crate::parts::model::ServiceSpec;
+use crate::reader::scope::NamesInScope;
+use tribunal_kafka::client::service::ServiceSetup;
+use tribunal_model::config::Variants;
+use tribunal_model::time::Instant;
 
-pub(in crate::scenario) fn services(root: &ReadTable<'_>, scope: &NamesInScope, variants: Variants) -> Read<Vec<ServiceSpec>> {
+pub(crate) fn services(root: &ReadTable<'_>, scope: &NamesInScope, variants: Variants) -> Read<Vec<ServiceSpec>> {
     let mut all = Vec::new();
     for table in root.tables("services", &SERVICE)? {
         let name = table.need("id").text()?.to_owned();

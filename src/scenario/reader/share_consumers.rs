@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use crate::client::share::ShareSetup;
-use crate::config::{AcknowledgmentMode, BrokerConfig, ConsumerConfig, ShareGroupConfig};
-use crate::event::FailureAction;
-use crate::scenario::changes::overlay::{TableOverlay, time};
-use crate::scenario::error::Read;
-use crate::scenario::format::client_tables::SHARE_GROUP_CONFIG;
-use crate::scenario::format::document::ReadTable;
-use crate::scenario::parts::model::ConsumerSpec;
-use crate::time::Duration;
+use crate::changes::overlay::{TableOverlay, time};
+use crate::error::Read;
+use crate::format::client_tables::SHARE_GROUP_CONFIG;
+use crate::format::document::ReadTable;
+use crate::parts::model::ConsumerSpec;
+use tribunal_kafka::client::share::ShareSetup;
+use tribunal_model::config::{AcknowledgmentMode, BrokerConfig, ConsumerConfig, ShareGroupConfig};
+use tribunal_model::event::FailureAction;
+use tribunal_model::time::Duration;
 
-pub(in crate::scenario) const FAILURE_ACTIONS: &[&str] = &["release", "reject", "restart"];
+pub(crate) const FAILURE_ACTIONS: &[&str] = &["release", "reject", "restart"];
 
 /// The first Kafka release in which share groups are enabled by default.
 pub(super) const SHARE_GROUPS: &str = "4.2";

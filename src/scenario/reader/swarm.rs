@@ -7,10 +7,10 @@
 //!
 //! Invariant: an omitted client keeps its process ID, so the random choices of the other clients do not change.
 
-use crate::scenario::parts::fault_model::ChaosKind;
-use crate::scenario::parts::model::{ConsumerSpec, ProducerSpec, Scenario};
-use crate::scenario::reader::vary::next;
-use crate::time::{Duration, Instant};
+use crate::parts::fault_model::ChaosKind;
+use crate::parts::model::{ConsumerSpec, ProducerSpec, Scenario};
+use crate::reader::vary::next;
+use tribunal_model::time::{Duration, Instant};
 
 /// A constant that is mixed into the seed, so that swarm testing and `[[vary]]` use different random numbers. `[[vary]]` uses the
 /// unmodified seed.
@@ -57,7 +57,7 @@ impl Scenario {
     }
 
     /// Removes the kinds of random faults and the clients that `seed` omits.
-    pub(in crate::scenario) fn leave_out(&mut self, seed: u64) {
+    pub(crate) fn leave_out(&mut self, seed: u64) {
         let LeftOut { kinds, clients } = self.left_out(seed);
         self.is_swarm = false;
         if let Some(chaos) = &mut self.chaos {
@@ -71,7 +71,7 @@ impl Scenario {
 
 impl ProducerSpec {
     /// Moves the producer's start past the `end` of the run, and removes its work.
-    pub(in crate::scenario) fn disable(&mut self, end: Instant) {
+    pub(crate) fn disable(&mut self, end: Instant) {
         (self.start, self.load) = (end.plus(AFTER_THE_END), None);
         self.sends.clear();
         self.calls.clear();
@@ -80,7 +80,7 @@ impl ProducerSpec {
 
 impl ConsumerSpec {
     /// Moves the consumer's start past the `end` of the run, and removes its commands.
-    pub(in crate::scenario) fn disable(&mut self, end: Instant) {
+    pub(crate) fn disable(&mut self, end: Instant) {
         self.start = end.plus(AFTER_THE_END);
         self.commands.clear();
     }

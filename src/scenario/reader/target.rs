@@ -1,13 +1,13 @@
 //! Parses fault targets, which select processes by name or by role.
 
-use crate::config::nearest;
-use crate::ids::ProcessId;
-use crate::scenario::error::Read;
-use crate::scenario::fault_kinds::{AllowedTargets, FaultKind};
-use crate::scenario::format::document::KeyItem;
-use crate::scenario::parts::fault_model::{Role, Target};
-use crate::scenario::reader::places::{place, within_cluster};
-use crate::scenario::reader::scope::NamesInScope;
+use crate::error::Read;
+use crate::fault_kinds::{AllowedTargets, FaultKind};
+use crate::format::document::KeyItem;
+use crate::parts::fault_model::{Role, Target};
+use crate::reader::places::{place, within_cluster};
+use crate::reader::scope::NamesInScope;
+use tribunal_model::config::nearest;
+use tribunal_model::ids::ProcessId;
 
 /// The roles that take a partition as their argument.
 const OF_PARTITION: [&str; 3] = ["leader", "follower", "followers"];
@@ -22,11 +22,11 @@ const ROLES: &str = "the valid roles are leader(…), follower(…), followers(�
  rack(…), region(…), coordinator(…), transaction-coordinator(…), members(…) and owner(…)";
 
 /// Returns the kinds of target that a fault's action accepts.
-pub(in crate::scenario) fn allowed_targets(action: &KeyItem<'_>) -> AllowedTargets {
+pub(crate) fn allowed_targets(action: &KeyItem<'_>) -> AllowedTargets {
     FaultKind::from_key(action.key).expect("the action is in the table of faults").allowed
 }
 
-pub(in crate::scenario) fn target(scope: &NamesInScope, item: &KeyItem<'_>, wanted: AllowedTargets) -> Read<Target> {
+pub(crate) fn target(scope: &NamesInScope, item: &KeyItem<'_>, wanted: AllowedTargets) -> Read<Target> {
     let text = item.text()?;
     let target = match place(scope, item, text, wanted)? {
         Some(machines) if matches!(wanted, AllowedTargets::One | AllowedTargets::Named) => {
@@ -72,7 +72,7 @@ pub(in crate::scenario) fn target(scope: &NamesInScope, item: &KeyItem<'_>, want
     }
 }
 
-pub(in crate::scenario) fn side(scope: &NamesInScope, item: &KeyItem<'_>, wanted: AllowedTargets) -> Read<Vec<Target>> {
+pub(crate) fn side(scope: &NamesInScope, item: &KeyItem<'_>, wanted: AllowedTargets) -> Read<Vec<Target>> {
     let items = if item.is_text() { vec![item.clone()] } else { item.items()? };
     if items.is_empty() {
         return Err(item.bad(format!("`{}` contains an empty list of targets", item.key)));
@@ -89,7 +89,7 @@ pub(in crate::scenario) fn side(scope: &NamesInScope, item: &KeyItem<'_>, wanted
 }
 
 /// Formats the targets for a fault's description.
-pub(in crate::scenario) fn side_text(item: &KeyItem<'_>) -> Read<String> {
+pub(crate) fn side_text(item: &KeyItem<'_>) -> Read<String> {
     if item.is_text() {
         return Ok(item.written().to_owned());
     }

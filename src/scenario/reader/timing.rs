@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::choice::Odds;
-use crate::scenario::error::Read;
-use crate::scenario::format::document::ReadTable;
-use crate::scenario::format::fault_tables::DRIFT_MAX;
-use crate::scenario::format::tables::{BETWEEN, CLOCK, DISK, NETWORK};
-use crate::scenario::parts::model::{ClockSpec, DiskSpec, NetworkSpec};
-use crate::scenario::reader::scope::NamesInScope;
-use crate::time::Duration;
+use crate::error::Read;
+use crate::format::document::ReadTable;
+use crate::format::fault_tables::DRIFT_MAX;
+use crate::format::tables::{BETWEEN, CLOCK, DISK, NETWORK};
+use crate::parts::model::{ClockSpec, DiskSpec, NetworkSpec};
+use crate::reader::scope::NamesInScope;
+use tribunal_model::choice::Odds;
+use tribunal_model::time::Duration;
 
 /// A latency range in microseconds.
 #[derive(Clone, Copy)]
@@ -31,7 +31,7 @@ impl Latency {
     }
 }
 
-pub(in crate::scenario) fn network(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<NetworkSpec> {
+pub(crate) fn network(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<NetworkSpec> {
     let Some(item) = root.get("network") else { return Ok(NetworkSpec { latency: Latency::MESSAGE.odds(), between: Vec::new() }) };
     let table = item.table(&NETWORK)?;
     // With zero latency, two processes could exchange messages forever without advancing simulated time.
@@ -63,7 +63,7 @@ pub(in crate::scenario) fn network(root: &ReadTable<'_>, scope: &NamesInScope) -
     Ok(NetworkSpec { latency, between })
 }
 
-pub(in crate::scenario) fn disk(root: &ReadTable<'_>) -> Read<DiskSpec> {
+pub(crate) fn disk(root: &ReadTable<'_>) -> Read<DiskSpec> {
     let Some(item) = root.get("disk") else {
         return Ok(DiskSpec { write: Latency::WRITE.odds(), read: Latency::READ.odds(), sync: Latency::SYNC.odds() });
     };
@@ -97,8 +97,8 @@ fn odds_of(table: &ReadTable<'_>, key: &str, quiet_key: &str, default: Latency, 
 }
 
 /// Parses a list of two times in ascending order.
-pub(in crate::scenario) fn pair(item: &crate::scenario::format::document::KeyItem<'_>) -> Read<(Duration, Duration)> {
-    let times: Vec<Duration> = item.items()?.iter().map(crate::scenario::format::document::KeyItem::time).collect::<Read<_>>()?;
+pub(crate) fn pair(item: &crate::format::document::KeyItem<'_>) -> Read<(Duration, Duration)> {
+    let times: Vec<Duration> = item.items()?.iter().map(crate::format::document::KeyItem::time).collect::<Read<_>>()?;
     match times[..] {
         [low, high] if low <= high => Ok((low, high)),
         [_, _] => Err(item.bad(format!("the first value of `{}` must not be greater than the second", item.key))),
@@ -106,7 +106,7 @@ pub(in crate::scenario) fn pair(item: &crate::scenario::format::document::KeyIte
     }
 }
 
-pub(in crate::scenario) fn clocks(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<Vec<ClockSpec>> {
+pub(crate) fn clocks(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<Vec<ClockSpec>> {
     let mut clocks: Vec<ClockSpec> = Vec::new();
     let mut processes = BTreeSet::new();
     for table in root.tables("clocks", &CLOCK)? {
@@ -115,7 +115,7 @@ pub(in crate::scenario) fn clocks(root: &ReadTable<'_>, scope: &NamesInScope) ->
         if !processes.insert(process) {
             return Err(item.bad(format!("the clock of `{}` is set twice", item.written())));
         }
-        let offset_us = table.or("offset", 0, crate::scenario::format::document::KeyItem::shift)?;
+        let offset_us = table.or("offset", 0, crate::format::document::KeyItem::shift)?;
         let drift_ppm = table.or("drift-ppm", 0, |item| item.number(-DRIFT_MAX, DRIFT_MAX))?;
         if !table.has("offset") && !table.has("drift-ppm") {
             return Err(table.bad("a [[clocks]] entry requires `offset`, `drift-ppm` or both"));

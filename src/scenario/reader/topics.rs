@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use crate::config::{BrokerConfig, Owner, Profile, TopicConfig};
-use crate::event::OFFSETS_TOPIC;
-use crate::ids::{BrokerId, BrokerSet};
-use crate::protocol::NewTopic;
-use crate::scenario::changes::overlay::{Settable, SortedSettings, TableOverlay};
-use crate::scenario::changes::settings::{Given, Settings, configure};
-use crate::scenario::error::{Read, ScenarioError};
-use crate::scenario::format::client_tables::{CONSUMER, PRODUCER};
-use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::format::tables::{PARTITIONS_MAX, TOPIC};
-use crate::scenario::parts::model::Cluster;
+use crate::changes::overlay::{Settable, SortedSettings, TableOverlay};
+use crate::changes::settings::{Given, Settings, configure};
+use crate::error::{Read, ScenarioError};
+use crate::format::client_tables::{CONSUMER, PRODUCER};
+use crate::format::document::{KeyItem, ReadTable};
+use crate::format::tables::{PARTITIONS_MAX, TOPIC};
+use crate::parts::model::Cluster;
+use tribunal_model::config::{BrokerConfig, Owner, Profile, TopicConfig};
+use tribunal_model::event::OFFSETS_TOPIC;
+use tribunal_model::ids::{BrokerId, BrokerSet};
+use tribunal_model::protocol::NewTopic;
 
 const SETTABLE: Settable =
     Settable { word: "topic", spec: &TOPIC, own: &["partitions", "replication-factor"], within: None, kafkas: &[] };
@@ -21,7 +21,7 @@ const SETTABLE: Settable =
 const NAME_MAX: usize = 249;
 
 /// Parses `[[topics]]`, and appends the configuration keys that have no effect to `no_effect`.
-pub(in crate::scenario) fn topics(
+pub(crate) fn topics(
     root: &ReadTable<'_>,
     cluster: &Cluster,
     settings: &Settings<'_>,
@@ -155,7 +155,7 @@ fn assignment(item: &KeyItem<'_>, cluster: &Cluster) -> Read<Vec<Vec<BrokerId>>>
 }
 
 /// Validates a topic name using Kafka's rules.
-pub(in crate::scenario) fn topic_name(item: &KeyItem<'_>, name: &str) -> Read<String> {
+pub(crate) fn topic_name(item: &KeyItem<'_>, name: &str) -> Read<String> {
     let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '_' | '-');
     // Kafka stores each partition in a directory named after the topic. Kafka therefore restricts the characters and length of a
     // topic name, and forbids `.` and `..` (`Topic.validate`).
@@ -172,7 +172,7 @@ pub(in crate::scenario) fn topic_name(item: &KeyItem<'_>, name: &str) -> Read<St
 /// Returns the topics that the brokers create on first use, with their partition counts. The result is empty unless
 /// `auto.create.topics.enable` is set. A name such as `orders-0` is treated as a partition name unless `[[topics]]` defines a topic
 /// with that name.
-pub(in crate::scenario) fn auto_created(root: &ReadTable<'_>, listed: &[NewTopic], cluster: &Cluster) -> Read<Vec<(String, u32)>> {
+pub(crate) fn auto_created(root: &ReadTable<'_>, listed: &[NewTopic], cluster: &Cluster) -> Read<Vec<(String, u32)>> {
     if !cluster.config.auto_create_topics {
         return Ok(Vec::new());
     }
@@ -195,7 +195,7 @@ pub(in crate::scenario) fn auto_created(root: &ReadTable<'_>, listed: &[NewTopic
 }
 
 /// Returns the partition count of an automatically created topic.
-pub(in crate::scenario) fn auto_created_partitions(topic: &str, config: &BrokerConfig) -> u32 {
+pub(crate) fn auto_created_partitions(topic: &str, config: &BrokerConfig) -> u32 {
     if topic == OFFSETS_TOPIC { config.offsets_topic_partitions } else { config.num_partitions }
 }
 
@@ -209,7 +209,7 @@ fn named(item: &KeyItem<'_>, listed: &BTreeSet<&str>) -> Read<String> {
 }
 
 /// Parses the topic of a `create-topic` command.
-pub(in crate::scenario) fn created<'t>(
+pub(crate) fn created<'t>(
     item: &KeyItem<'_>,
     name: String,
     words: impl Iterator<Item = &'t str>,

@@ -1,20 +1,20 @@
 //! Parses the event that triggers a fault or a guide stop, such as `after = "p1 ack 2"` or `after = "b2 leads orders-0"`.
 
-use crate::event::GroupState;
-use crate::ids::{BrokerId, BrokerSet, ProcessId};
-use crate::scenario::error::Read;
-use crate::scenario::format::document::KeyItem;
-use crate::scenario::parts::fault_model::{ClientAction, Trigger};
-use crate::scenario::reader::scope::NamesInScope;
+use crate::error::Read;
+use crate::format::document::KeyItem;
+use crate::parts::fault_model::{ClientAction, Trigger};
+use crate::reader::scope::NamesInScope;
+use tribunal_model::event::GroupState;
+use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId};
 
 /// The description of the supported triggers, for the schema.
-pub(in crate::scenario) const FORMS: &str = "The event that acts as the trigger, in one of these forms: \"p1 ack 2\", \"c1 poll 3\", \"c1 processed 10\", \
+pub(crate) const FORMS: &str = "The event that acts as the trigger, in one of these forms: \"p1 ack 2\", \"c1 poll 3\", \"c1 processed 10\", \
  \"c1 commit 2\", \"c1 assigned orders-0\", \"c1 revoked orders-0\", \"g1 stable\", \"g1 generation 3\", \
  \"b2 leads orders-0\", \"isr of orders-0 is 1,2\", \"k2 leads the quorum\", \"b1 fenced\" or \"b1 \
  unfenced\". The forms \"100 records in orders\" and \"group packers is Stable\" also work with external \
  clients.";
 
-pub(in crate::scenario) fn trigger(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<Trigger> {
+pub(crate) fn trigger(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<Trigger> {
     let words: Vec<&str> = item.text()?.split_whitespace().collect();
     match words[..] {
         [producer, "ack", count] => ack(item, scope, producer, count),
@@ -107,7 +107,7 @@ fn nth(item: &KeyItem<'_>, count: &str, what: &str) -> Read<u32> {
     nth.ok_or_else(|| item.bad(format!("invalid count `{count}`: {what}s are counted from 1")))
 }
 
-pub(in crate::scenario) fn consumer(item: &KeyItem<'_>, scope: &NamesInScope, name: &str) -> Read<ProcessId> {
+pub(crate) fn consumer(item: &KeyItem<'_>, scope: &NamesInScope, name: &str) -> Read<ProcessId> {
     let consumer = process(item, scope, name)?;
     if scope.clients.consumers.contains(&consumer) { Ok(consumer) } else { Err(item.bad(format!("`{name}` is not a consumer"))) }
 }
@@ -135,13 +135,13 @@ fn isr(item: &KeyItem<'_>, scope: &NamesInScope, members: &str) -> Read<BrokerSe
     Ok(isr)
 }
 
-pub(in crate::scenario) fn broker(item: &KeyItem<'_>, scope: &NamesInScope, name: &str) -> Read<BrokerId> {
+pub(crate) fn broker(item: &KeyItem<'_>, scope: &NamesInScope, name: &str) -> Read<BrokerId> {
     match process(item, scope, name)? {
         ProcessId::Broker(broker) => Ok(broker),
         ProcessId::World | ProcessId::Controller(_) | ProcessId::Client(_) => Err(item.bad(format!("`{name}` is not a broker"))),
     }
 }
 
-pub(in crate::scenario) fn process(item: &KeyItem<'_>, scope: &NamesInScope, name: &str) -> Read<ProcessId> {
+pub(crate) fn process(item: &KeyItem<'_>, scope: &NamesInScope, name: &str) -> Read<ProcessId> {
     scope.process_named(name).ok_or_else(|| item.bad(format!("unknown process `{name}`")).help(scope.known_processes(name)))
 }

@@ -6,15 +6,15 @@
 
 use std::borrow::Cow;
 
-use crate::scenario::changes::settings::{Given, value};
-use crate::scenario::error::Read;
-use crate::scenario::format::document::ReadTable;
-use crate::scenario::format::tables::VARY;
-use crate::scenario::parts::model::{Scenario, Vary};
-use crate::scenario::reader::read::read_drawn;
+use crate::changes::settings::{Given, value};
+use crate::error::Read;
+use crate::format::document::ReadTable;
+use crate::format::tables::VARY;
+use crate::parts::model::{Scenario, Vary};
+use crate::reader::read::read_drawn;
 
 /// Parses `[[vary]]`. Also returns each possible value as a setting, so that the caller can validate it.
-pub(in crate::scenario) fn vary<'a>(root: &ReadTable<'a>) -> Read<(Vec<Vary>, Vec<Given<'a>>)> {
+pub(crate) fn vary<'a>(root: &ReadTable<'a>) -> Read<(Vec<Vary>, Vec<Given<'a>>)> {
     let (mut all, mut to_try) = (Vec::new(), Vec::new());
     for table in root.tables("vary", &VARY)? {
         let setting = table.need("setting");
@@ -98,7 +98,7 @@ impl Scenario {
 }
 
 /// Returns the next value of the SplitMix64 generator (Steele, Lea and Flood, 2014).
-pub(in crate::scenario) fn next(state: &mut u64) -> u64 {
+pub(crate) fn next(state: &mut u64) -> u64 {
     *state = state.wrapping_add(0x9E37_79B9_7F4A_7C15);
     let mixed = (*state ^ (*state >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
     let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);

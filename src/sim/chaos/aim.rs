@@ -11,15 +11,15 @@ use tribunal_model::sorted::SortedMap;
 
 use super::RandomTask;
 use super::draw::{Draw, Drawn};
-use crate::choice::{ChoiceKind, Odds, Subject};
-use crate::event::{
+use crate::env::SimEnv;
+use crate::faults::FaultTask;
+use crate::process::{ProcessIndex, Slot};
+use tribunal_model::choice::{ChoiceKind, Odds, Subject};
+use tribunal_model::event::{
     ClientFact, ControllerFact, Event, Fact, GroupFact, LogFact, RaftFact, ReplicaFact, TransactionCall, TransactionFact,
 };
-use crate::scenario::{Chaos, ChaosKind, CriticalEvent};
-use crate::sim::env::SimEnv;
-use crate::sim::faults::FaultTask;
-use crate::sim::process::{ProcessIndex, Slot};
-use crate::time::Duration;
+use tribunal_model::time::Duration;
+use tribunal_scenario::{Chaos, ChaosKind, CriticalEvent};
 
 /// The longest time between an event and its fault.
 const WINDOW: Duration = Duration::from_millis(20);
@@ -38,7 +38,7 @@ pub(super) struct Aim {
 
 /// A fault that follows a critical event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::sim) struct Aimed {
+pub(crate) struct Aimed {
     pub(super) number: u64,
     class: CriticalEvent,
     process: ProcessIndex,

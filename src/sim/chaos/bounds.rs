@@ -40,14 +40,14 @@
 //! limits, a scenario must list its faults explicitly in `[[faults]]`, without `bounded = true`.
 
 use super::RandomFaults;
-use crate::config::TopicConfig;
-use crate::event::{CrashKind, PartitionFacts};
-use crate::ids::{BrokerId, BrokerSet, DirectoryId, ProcessId, TopicPartition, VoterKey};
-use crate::scenario::{ChaosKind, FaultAction};
-use crate::sim::process::{ProcessIndex, RandomDiskFault, Slot, Slots};
-use crate::sim::roles::Roles;
-use crate::sim::setup::Setup;
-use crate::time::Instant;
+use crate::process::{ProcessIndex, RandomDiskFault, Slot, Slots};
+use crate::roles::Roles;
+use crate::setup::Setup;
+use tribunal_model::config::TopicConfig;
+use tribunal_model::event::{CrashKind, PartitionFacts};
+use tribunal_model::ids::{BrokerId, BrokerSet, DirectoryId, ProcessId, TopicPartition, VoterKey};
+use tribunal_model::time::Instant;
+use tribunal_scenario::{ChaosKind, FaultAction};
 
 /// Whether a broker may restart after losing data in a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,7 +60,7 @@ pub(super) enum Restart {
 }
 
 /// The simulation state that determines the limits on random faults at one instant.
-pub(in crate::sim) struct Bounds<'w> {
+pub(crate) struct Bounds<'w> {
     pub(super) setup: &'w Setup,
     pub(super) slots: &'w Slots,
     pub(super) roles: &'w Roles,
@@ -74,10 +74,10 @@ impl Bounds<'_> {
         let slot = &self.slots[index];
         let is_well = slot.is_up && slot.pauses == 0 && slot.pending_crash.is_none() && slot.shutdown_faults.is_empty();
         let is_sound = is_well && slot.disk_fault.is_none() && slot.suspected_loss.is_none();
-        if kind.is_about_consumers() {
+        if is_about_consumers(kind) {
             return is_well && self.setup.is_consumer(index);
         }
-        if matches!(slot.id, ProcessId::World) || (matches!(slot.id, ProcessId::Client(_)) && !kind.is_about_clocks()) {
+        if matches!(slot.id, ProcessId::World) || (matches!(slot.id, ProcessId::Client(_)) && !is_about_clocks(kind)) {
             return false;
         }
         match kind {
@@ -113,7 +113,7 @@ impl Bounds<'_> {
             FaultAction::Pause { .. } => either(ChaosKind::ClientPause, ChaosKind::Pause),
             FaultAction::ShutDown { .. } => either(ChaosKind::ClientClose, ChaosKind::ShutDown),
             FaultAction::ClockJump { .. } | FaultAction::ClockDrift { .. } => ChaosKind::ClockJump,
-            FaultAction::Disk { fault, .. } => ChaosKind::of_disk_fault(*fault),
+            FaultAction::Disk { fault, .. } => super::draw::chaos_kind(*fault),
             _ => return true,
         };
         self.may_strike(kind, victim)
@@ -292,12 +292,10 @@ fn directory_of(slot: &Slot) -> DirectoryId {
     DirectoryId(slot.formatted_by.0)
 }
 
-impl ChaosKind {
-    fn is_about_consumers(self) -> bool {
-        matches!(self, Self::ClientCrash | Self::ClientPause | Self::ClientClose)
-    }
+fn is_about_consumers(kind: ChaosKind) -> bool {
+    matches!(kind, ChaosKind::ClientCrash | ChaosKind::ClientPause | ChaosKind::ClientClose)
+}
 
-    fn is_about_clocks(self) -> bool {
-        matches!(self, Self::ClockJump | Self::ClockDrift)
-    }
+fn is_about_clocks(kind: ChaosKind) -> bool {
+    matches!(kind, ChaosKind::ClockJump | ChaosKind::ClockDrift)
 }

@@ -3,10 +3,10 @@
 //! The description is stored in the `FaultDrawn` event, so changing any word changes the trace hash.
 
 use super::draw::PERCENT;
-use crate::context::Command;
-use crate::protocol::Request;
-use crate::scenario::{FaultAction, SecurityFault, Target, order_text, permission_text};
-use crate::sim::setup::Setup;
+use crate::setup::Setup;
+use tribunal_model::context::Command;
+use tribunal_model::protocol::Request;
+use tribunal_scenario::{FaultAction, SecurityFault, Target, order_text, permission_text};
 
 pub(super) fn describe(setup: &Setup, name: &str, action: &FaultAction) -> String {
     let names = |targets: &[Target]| {

@@ -4,11 +4,11 @@ use std::ops::RangeInclusive;
 
 use super::bounds::Bounds;
 use super::describe::describe;
-use crate::choice::{ChoiceKind, Choices, Odds, Subject};
-use crate::event::{CrashKind, DiskFault};
-use crate::scenario::{Chaos, ChaosKind, FaultAction, FaultSpec, Target, When};
-use crate::sim::process::ProcessIndex;
-use crate::time::{Duration, Instant};
+use crate::process::ProcessIndex;
+use tribunal_model::choice::{ChoiceKind, Choices, Odds, Subject};
+use tribunal_model::event::{CrashKind, DiskFault};
+use tribunal_model::time::{Duration, Instant};
+use tribunal_scenario::{Chaos, ChaosKind, FaultAction, FaultSpec, Target, When};
 
 /// The range of random message delays.
 const DELAY: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_millis(200);
@@ -90,12 +90,12 @@ impl Draw<'_> {
             _ => (lasts, format!(", for {lasts}")),
         };
         let text = format!("{now} {}{span}", describe(self.bounds.setup, name, &action));
-        FaultSpec::drawn(now, Some(lasts), action, text)
+        timed_fault(now, Some(lasts), action, text)
     }
 
     pub(super) fn miss(&self, name: &str) -> Drawn {
         let now = self.bounds.now;
-        Drawn::Misses(FaultSpec::drawn(now, None, FaultAction::nothing(), format!("{now} {name}: no eligible target")))
+        Drawn::Misses(timed_fault(now, None, no_op_action(), format!("{now} {name}: no eligible target")))
     }
 
     pub(super) fn draw_kind(&mut self, kinds: &[ChaosKind]) -> Option<ChaosKind> {
@@ -155,7 +155,7 @@ impl Draw<'_> {
             }
             _ => FaultAction::Disk {
                 targets: from,
-                fault: kind.disk_fault()?,
+                fault: disk_fault(kind)?,
                 file: None,
                 times: (kind == ChaosKind::Stalls).then_some(STALLED_CALLS),
                 stall: self.range_span(strength, STALL),
@@ -213,17 +213,13 @@ impl Draw<'_> {
     }
 }
 
-impl FaultAction {
-    /// Returns a no-op action for a fault with no target. The action is a network partition that affects no links.
-    fn nothing() -> Self {
-        Self::Cut { from: Vec::new(), to: Vec::new(), one_way: false }
-    }
+/// Returns a no-op action for a fault with no target. The action is a network partition that affects no links.
+fn no_op_action() -> FaultAction {
+    FaultAction::Cut { from: Vec::new(), to: Vec::new(), one_way: false }
 }
 
-impl FaultSpec {
-    fn drawn(at: Instant, lasts: Option<Duration>, action: FaultAction, text: String) -> Self {
-        Self { when: When::At(at), action, lasts, text, line: 0 }
-    }
+fn timed_fault(at: Instant, lasts: Option<Duration>, action: FaultAction, text: String) -> FaultSpec {
+    FaultSpec { when: When::At(at), action, lasts, text, line: 0 }
 }
 
 /// The kinds of fault that affect disks.
@@ -239,13 +235,11 @@ const DISK_FAULTS: [(ChaosKind, DiskFault); 9] = [
     (ChaosKind::Stalls, DiskFault::Stalled),
 ];
 
-impl ChaosKind {
-    /// Returns the corresponding disk fault, or `None` if this kind of fault does not affect disks.
-    fn disk_fault(self) -> Option<DiskFault> {
-        DISK_FAULTS.iter().find(|(kind, _)| *kind == self).map(|(_, fault)| *fault)
-    }
+/// Returns the corresponding disk fault, or `None` if this kind of fault does not affect disks.
+fn disk_fault(kind: ChaosKind) -> Option<DiskFault> {
+    DISK_FAULTS.iter().find(|(other, _)| *other == kind).map(|(_, fault)| *fault)
+}
 
-    pub(super) fn of_disk_fault(fault: DiskFault) -> Self {
-        DISK_FAULTS.iter().find(|(_, other)| *other == fault).map(|(kind, _)| *kind).expect("the table lists every disk fault")
-    }
+pub(super) fn chaos_kind(fault: DiskFault) -> ChaosKind {
+    DISK_FAULTS.iter().find(|(_, other)| *other == fault).map(|(kind, _)| *kind).expect("the table lists every disk fault")
 }

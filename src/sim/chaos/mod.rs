@@ -37,13 +37,13 @@ use super::env::SimEnv;
 use super::faults::{FaultTask, Faults};
 use super::process::{Instance, PendingInput, ProcessIndex, Slot, Slots};
 use super::transport::Transport;
-use crate::choice::{ChoiceKind, Choices, Odds, Subject};
-use crate::context::Command;
-use crate::event::{CrashKind, Event, Fact, FaultFact, FaultIndex, ReplicaFact};
-use crate::ids::{BrokerId, LeaderEpoch, Offset, ProcessId, TopicPartition, VoterKey};
-use crate::protocol::{AddRaftVoterRequest, RemoveRaftVoterRequest, Request};
-use crate::scenario::Chaos;
-use crate::time::{Duration, Instant, Trail};
+use tribunal_model::choice::{ChoiceKind, Choices, Odds, Subject};
+use tribunal_model::context::Command;
+use tribunal_model::event::{CrashKind, Event, Fact, FaultFact, FaultIndex, ReplicaFact};
+use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, ProcessId, TopicPartition, VoterKey};
+use tribunal_model::protocol::{AddRaftVoterRequest, RemoveRaftVoterRequest, Request};
+use tribunal_model::time::{Duration, Instant, Trail};
+use tribunal_scenario::Chaos;
 
 /// How long the admin client keeps retrying a command.
 const ADMIN_PATIENCE: Duration = Duration::from_secs(60);

@@ -5,14 +5,14 @@
 //! and deleting records can remove records before a group has read them.
 
 use super::draw::{Draw, FollowUp};
-use crate::context::{Command, GroupOrder};
-use crate::ids::{Offset, ProcessId, TopicPartition};
-use crate::protocol::{
+use tribunal_model::context::{Command, GroupOrder};
+use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
+use tribunal_model::protocol::{
     ConfigChange, ConfigResource, CreatePartitionsRequest, CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest,
     IncrementalAlterConfigsRequest, MorePartitions, NamedPartition, NewTopic, Request,
 };
-use crate::scenario::{ChaosKind, FaultAction, ORDER_TIMEOUT, SecurityFault, Target};
-use crate::time::Duration;
+use tribunal_model::time::Duration;
+use tribunal_scenario::{ChaosKind, FaultAction, ORDER_TIMEOUT, SecurityFault, Target};
 
 /// The number of partitions that random actions can add to one topic.
 const ADDED_PARTITIONS_MAX: u32 = 8;

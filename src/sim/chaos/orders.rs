@@ -3,14 +3,14 @@
 //! The admin client handles these commands in the same way as the commands in `[[admin]]`, and the cluster may reject them.
 
 use super::draw::Draw;
-use crate::choice::{ChoiceKind, Odds, Subject};
-use crate::context::Command;
-use crate::ids::{BrokerId, ProcessId};
-use crate::protocol::{
+use tribunal_model::choice::{ChoiceKind, Odds, Subject};
+use tribunal_model::context::Command;
+use tribunal_model::ids::{BrokerId, ProcessId};
+use tribunal_model::protocol::{
     AddRaftVoterRequest, AlterPartitionReassignmentsRequest, ElectLeadersRequest, ElectionType, NamedPartition, Reassignment,
     RemoveRaftVoterRequest, Request,
 };
-use crate::scenario::{ChaosKind, ORDER_TIMEOUT};
+use tribunal_scenario::{ChaosKind, ORDER_TIMEOUT};
 
 /// Random commands never shrink the quorum below this number of voters.
 const VOTERS_MIN: usize = 3;

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use super::slow::{MessageKind, message_kinds};
-use crate::context::SeekTo;
-use crate::event::{GroupId, is_internal};
-use crate::ids::ProcessId;
-use crate::protocol::NewTopic;
-use crate::scenario::{ChaosKind, ConsumerSpec, CriticalEvent, Promise, Scenario};
-use crate::security::Acl;
+use tribunal_model::context::SeekTo;
+use tribunal_model::event::{GroupId, is_internal};
+use tribunal_model::ids::ProcessId;
+use tribunal_model::protocol::NewTopic;
+use tribunal_model::security::Acl;
+use tribunal_scenario::{ChaosKind, ConsumerSpec, CriticalEvent, Promise, Scenario};
 
 #[derive(Debug, Default)]
-pub(in crate::sim) struct ChaosPlan {
+pub(crate) struct ChaosPlan {
     /// Whether `RandomFaults::observe` needs the events of the run.
     pub watches_events: bool,
     pub(super) aim: Vec<CriticalEvent>,

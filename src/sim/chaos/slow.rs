@@ -7,13 +7,13 @@
 use std::ops::RangeInclusive;
 
 use super::draw::{Draw, Drawn};
-use crate::choice::{ChoiceKind, Choices, Odds, Subject};
-use crate::config::GroupProtocol;
-use crate::event::ApiKey;
-use crate::ids::ProcessId;
-use crate::protocol::APIS_BY_WORD;
-use crate::scenario::{Chaos, ChaosKind, ConsumerSpec, FaultAction, MessageSpec, Scenario, Target};
-use crate::time::{Duration, Instant};
+use tribunal_model::choice::{ChoiceKind, Choices, Odds, Subject};
+use tribunal_model::config::GroupProtocol;
+use tribunal_model::event::ApiKey;
+use tribunal_model::ids::ProcessId;
+use tribunal_model::protocol::APIS_BY_WORD;
+use tribunal_model::time::{Duration, Instant};
+use tribunal_scenario::{Chaos, ChaosKind, ConsumerSpec, FaultAction, MessageSpec, Scenario, Target};
 
 /// The mean interval between two delays.
 pub(super) const EVERY: Duration = Duration::from_secs(1);

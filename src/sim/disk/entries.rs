@@ -3,7 +3,7 @@
 //! Invariant: undoing the unsynced operations in reverse order restores the directory to its state at the last sync.
 
 use super::file::DiskFile;
-use crate::files::FileName;
+use tribunal_model::files::FileName;
 
 /// A directory's files, sorted by name, and its unsynced operations.
 #[derive(Clone, Debug, Default)]

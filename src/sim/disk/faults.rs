@@ -7,10 +7,10 @@
 
 use xxhash_rust::xxh64::xxh64;
 
-use crate::event::{DiskFault, FaultIndex};
-use crate::files::{FileName, FilePath, Folder};
-use crate::ids::{LogDirectory, TopicPartition};
-use crate::time::Duration;
+use tribunal_model::event::{DiskFault, FaultIndex};
+use tribunal_model::files::{FileName, FilePath, Folder};
+use tribunal_model::ids::{LogDirectory, TopicPartition};
+use tribunal_model::time::Duration;
 
 /// The size of a sector, which is the unit that a device writes atomically.
 pub const SECTOR_BYTES: u64 = 512;

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 
-use crate::time::Timestamp;
+use tribunal_model::time::Timestamp;
 
 /// The size in bytes at which a block is full and a new block is started.
 const BLOCK_BYTES: u64 = 64 * 1024;

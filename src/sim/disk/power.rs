@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::entries::{DirectoryChange, DirectoryEntries};
 use super::{FolderOperation, SECTOR_BYTES, SimDisk};
-use crate::files::{FilePath, Folder};
+use tribunal_model::files::{FilePath, Folder};
 
 /// The number of bytes that a file lost in a power failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,9 +6,9 @@ use bytes::Bytes;
 
 use super::SimDisk;
 use super::faults::{CallFault, SECTOR_BYTES};
-use crate::error::StorageError;
-use crate::event::DiskFault;
-use crate::files::FilePath;
+use tribunal_model::error::StorageError;
+use tribunal_model::event::DiskFault;
+use tribunal_model::files::FilePath;
 
 impl SimDisk {
     /// Restores all successfully written data and makes it durable. Data is not restored if it was lost in a power failure or if

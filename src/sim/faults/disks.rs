@@ -5,17 +5,17 @@
 
 use std::sync::Arc;
 
-use crate::choice::{ChoiceKind, Odds, Subject};
-use crate::context::DiskView;
-use crate::event::{CrashKind, DiskFault, FaultIndex, WorldFact};
-use crate::files::{FileName, FilePath, Folder};
-use crate::ids::{ProcessId, TopicPartition};
-use crate::scenario::{FaultAction, FileKind, FileSpec};
-use crate::sim::disk::{DiskRule, RuleScope};
-use crate::sim::env::SimEnv;
-use crate::sim::process::{RandomDiskFault, Slot, worse};
-use crate::sim::roles::Roles;
-use crate::time::Trail;
+use crate::disk::{DiskRule, RuleScope};
+use crate::env::SimEnv;
+use crate::process::{RandomDiskFault, Slot, worse};
+use crate::roles::Roles;
+use tribunal_model::choice::{ChoiceKind, Odds, Subject};
+use tribunal_model::context::DiskView;
+use tribunal_model::event::{CrashKind, DiskFault, FaultIndex, WorldFact};
+use tribunal_model::files::{FileName, FilePath, Folder};
+use tribunal_model::ids::{ProcessId, TopicPartition};
+use tribunal_model::time::Trail;
+use tribunal_scenario::{FaultAction, FileKind, FileSpec};
 
 impl Slot {
     /// Adds a fault rule to a disk. Does nothing if the rule targets a partition that does not exist yet.

@@ -6,13 +6,13 @@
 use std::sync::Arc;
 use tribunal_model::sorted::SortedSet;
 
-use crate::event::FaultIndex;
-use crate::scenario::MessageSpec;
-use crate::sim::process::ProcessIndex;
-use crate::time::Duration;
+use crate::process::ProcessIndex;
+use tribunal_model::event::FaultIndex;
+use tribunal_model::time::Duration;
+use tribunal_scenario::MessageSpec;
 
 #[derive(Clone, Debug)]
-pub(in crate::sim) struct LinkFault {
+pub(crate) struct LinkFault {
     pub fault: FaultIndex,
     /// The sending processes.
     pub from: SortedSet<ProcessIndex>,
@@ -27,7 +27,7 @@ pub(in crate::sim) struct LinkFault {
 
 /// The effect of a link fault on messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::sim) enum LinkEffect {
+pub(crate) enum LinkEffect {
     Cut,
     /// Drops messages with the given probability, in parts per million.
     Loss(u32),
@@ -41,11 +41,11 @@ pub(in crate::sim) enum LinkEffect {
 
 /// The active link faults, which are shared between clones of the simulation.
 #[derive(Clone, Debug, Default)]
-pub(in crate::sim) struct LinkFaults(Arc<Vec<LinkFault>>);
+pub(crate) struct LinkFaults(Arc<Vec<LinkFault>>);
 
 /// The combined effect of the active link faults on one message, excluding network partitions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(in crate::sim) struct MessageFaults {
+pub(crate) struct MessageFaults {
     /// The fault with the highest loss probability, and that probability in parts per million.
     pub loss: Option<(FaultIndex, u32)>,
     /// The first fault that delays the message, and the sum of all delays.
@@ -57,13 +57,13 @@ pub(in crate::sim) struct MessageFaults {
 }
 
 impl LinkFault {
-    pub(in crate::sim) fn holds(&self, from: ProcessIndex, to: ProcessIndex) -> bool {
+    pub(crate) fn holds(&self, from: ProcessIndex, to: ProcessIndex) -> bool {
         let is_along = self.from.contains(&from) && self.to.contains(&to);
         is_along || (self.is_both_ways && self.from.contains(&to) && self.to.contains(&from))
     }
 
     /// Returns the links that the fault cuts, as a sorted set of (sender, receiver) pairs.
-    pub(in crate::sim) fn cut_links(&self) -> SortedSet<(ProcessIndex, ProcessIndex)> {
+    pub(crate) fn cut_links(&self) -> SortedSet<(ProcessIndex, ProcessIndex)> {
         let senders = self.from.iter().filter(|_| self.effect == LinkEffect::Cut);
         let pairs = senders.flat_map(|from| self.to.iter().map(|to| (*from, *to))).filter(|(from, to)| from != to);
         pairs.flat_map(|(from, to)| [Some((from, to)), self.is_both_ways.then_some((to, from))]).flatten().collect()
@@ -71,29 +71,29 @@ impl LinkFault {
 }
 
 impl LinkFaults {
-    pub(in crate::sim) fn begin(&mut self, link_fault: LinkFault) {
+    pub(crate) fn begin(&mut self, link_fault: LinkFault) {
         Arc::make_mut(&mut self.0).push(link_fault);
     }
 
     /// Removes and returns the link fault with the given index.
-    pub(in crate::sim) fn end(&mut self, fault: FaultIndex) -> Option<LinkFault> {
+    pub(crate) fn end(&mut self, fault: FaultIndex) -> Option<LinkFault> {
         let index = self.0.iter().position(|link_fault| link_fault.fault == fault)?;
         Some(Arc::make_mut(&mut self.0).remove(index))
     }
 
     /// Returns the fault that blocks all traffic from `from` to `to`, if any.
-    pub(in crate::sim) fn cut(&self, from: ProcessIndex, to: ProcessIndex) -> Option<FaultIndex> {
+    pub(crate) fn cut(&self, from: ProcessIndex, to: ProcessIndex) -> Option<FaultIndex> {
         self.0.iter().find(|other| other.effect == LinkEffect::Cut && other.holds(from, to)).map(|cut| cut.fault)
     }
 
     /// Returns the fault that forgets a connection between two processes after it has been idle for `idle`.
-    pub(in crate::sim) fn forgets(&self, client: ProcessIndex, server: ProcessIndex, idle: Duration) -> Option<FaultIndex> {
+    pub(crate) fn forgets(&self, client: ProcessIndex, server: ProcessIndex, idle: Duration) -> Option<FaultIndex> {
         let has_expired = |other: &&LinkFault| matches!(other.effect, LinkEffect::Forget(Some(timeout)) if idle > timeout);
         self.0.iter().filter(has_expired).find(|other| other.holds(client, server)).map(|other| other.fault)
     }
 
     /// Returns whether a fault drops every message in at least one direction between two processes.
-    pub(in crate::sim) fn separates(&self, one: ProcessIndex, other: ProcessIndex) -> bool {
+    pub(crate) fn separates(&self, one: ProcessIndex, other: ProcessIndex) -> bool {
         let mut total = self.0.iter().filter(|fault| matches!(fault.effect, LinkEffect::Cut | LinkEffect::Loss(1_000_000..)));
         total.any(|fault| fault.only.is_none() && (fault.holds(one, other) || fault.holds(other, one)))
     }
@@ -101,7 +101,7 @@ impl LinkFaults {
     /// Returns the combined effect of the active link faults, other than network partitions, on a message. `message` is `None` for
     /// a connection reset.
     #[inline]
-    pub(in crate::sim) fn for_message(&self, from: ProcessIndex, to: ProcessIndex, message: Option<MessageSpec>) -> MessageFaults {
+    pub(crate) fn for_message(&self, from: ProcessIndex, to: ProcessIndex, message: Option<MessageSpec>) -> MessageFaults {
         let mut faults = MessageFaults::default();
         for LinkFault { fault, effect, only, .. } in self.0.iter().filter(|link_fault| link_fault.holds(from, to)) {
             // A connection reset has no API key, so faults for a specific message type do not apply to it.
@@ -130,7 +130,7 @@ impl LinkFaults {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::ApiKey;
+    use tribunal_model::event::ApiKey;
 
     fn link_fault(fault: u16, from: &[usize], to: &[usize], is_both_ways: bool, effect: LinkEffect) -> LinkFault {
         let to_set = |indexes: &[usize]| indexes.iter().copied().map(ProcessIndex::new).collect();

@@ -29,9 +29,9 @@ use super::env::SimEnv;
 use super::process::{Instance, ProcessIndex, Slots};
 use super::report::FaultEffect;
 use super::transport::Way;
-use crate::event::{ConnectionNumber, Event, FaultIndex};
-use crate::scenario::{FAULTS_MAX, FaultAction, FaultSpec, When};
-use crate::time::{Duration, Instant};
+use tribunal_model::event::{ConnectionNumber, Event, FaultIndex};
+use tribunal_model::time::{Duration, Instant};
+use tribunal_scenario::{FAULTS_MAX, FaultAction, FaultSpec, When};
 
 /// A scheduled task for a fault or for a connection that a fault has affected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,16 +11,16 @@
 use std::collections::VecDeque;
 
 use super::{FaultRecord, FaultTask, Faults};
-use crate::ids::ProcessId;
-use crate::sim::env::SimEnv;
-use crate::sim::process::{Instance, ProcessIndex, Slot, Slots};
-use crate::time::Duration;
+use crate::env::SimEnv;
+use crate::process::{Instance, ProcessIndex, Slot, Slots};
+use tribunal_model::ids::ProcessId;
+use tribunal_model::time::Duration;
 
 /// The interval at which a rolling restart checks whether it can proceed.
-pub(in crate::sim) const CHECK_INTERVAL: Duration = Duration::from_millis(10);
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Debug, Default)]
-pub(in crate::sim) struct RollingRestart {
+pub(crate) struct RollingRestart {
     remaining: VecDeque<ProcessIndex>,
     /// The incarnation that received the current shutdown request.
     current: Option<Instance>,
@@ -29,7 +29,7 @@ pub(in crate::sim) struct RollingRestart {
 }
 
 /// The next action of a rolling restart.
-pub(in crate::sim) enum RollingStep {
+pub(crate) enum RollingStep {
     ShutDown(ProcessIndex),
     Start(ProcessIndex),
     Wait(Duration),

@@ -3,23 +3,25 @@
 //! Invariant: roles are resolved using the latest committed metadata and the latest quorum election.
 
 use super::links::{LinkEffect, LinkFault};
-use crate::event::FaultIndex;
-use crate::ids::ProcessId;
-use crate::scenario::{FaultAction, Role, Target};
-use crate::sim::process::ProcessIndex;
-use crate::sim::roles::Roles;
-use crate::sim::setup::Setup;
-use crate::time::Duration;
+use crate::process::ProcessIndex;
+use crate::roles::Roles;
+use crate::setup::Setup;
+use tribunal_model::event::FaultIndex;
+use tribunal_model::ids::ProcessId;
+use tribunal_model::time::Duration;
+use tribunal_scenario::{FaultAction, Role, Target};
 
 /// The simulation state needed to resolve fault targets at one instant.
-pub(crate) struct TargetResolver<'w> {
-    pub(in crate::sim) setup: &'w Setup,
-    pub(in crate::sim) roles: &'w Roles,
+#[doc(hidden)]
+pub struct TargetResolver<'w> {
+    pub(crate) setup: &'w Setup,
+    pub(crate) roles: &'w Roles,
 }
 
 impl TargetResolver<'_> {
     /// Returns `true` if a fault's targets currently match no process.
-    pub(crate) fn has_no_target(&self, action: &FaultAction) -> bool {
+    #[doc(hidden)]
+    pub fn has_no_target(&self, action: &FaultAction) -> bool {
         let is_for_links = self.link_fault(FaultIndex(0), action).is_some();
         !is_for_links
             && !matches!(action, FaultAction::Order(_) | FaultAction::Answer(_) | FaultAction::Security(_))
@@ -27,13 +29,15 @@ impl TargetResolver<'_> {
     }
 
     /// Returns whether a producer has used a transactional ID.
-    pub(crate) fn is_transactional_id(&self, id: &str) -> bool {
+    #[doc(hidden)]
+    pub fn is_transactional_id(&self, id: &str) -> bool {
         self.roles.has_transactional_id(id)
     }
 
     /// Returns the processes that currently match each of a fault's targets, in file order. For a link fault, the `from` targets
     /// come before the `to` targets.
-    pub(crate) fn matched_by(&self, action: &FaultAction) -> Vec<Vec<ProcessId>> {
+    #[doc(hidden)]
+    pub fn matched_by(&self, action: &FaultAction) -> Vec<Vec<ProcessId>> {
         let (targets, others) = action.sides().unwrap_or((action.victims(), &[]));
         let ids = |target| self.resolve_all(std::slice::from_ref(target)).into_iter().map(|index| self.setup.id(index)).collect();
         targets.iter().chain(others).map(ids).collect()
@@ -41,7 +45,8 @@ impl TargetResolver<'_> {
 
     /// Returns a process that currently matches both ends of a link fault. A process can match both ends if one end is specified as
     /// a role.
-    pub(crate) fn on_both_sides(&self, action: &FaultAction) -> Option<ProcessId> {
+    #[doc(hidden)]
+    pub fn on_both_sides(&self, action: &FaultAction) -> Option<ProcessId> {
         // Servers send some kinds of message to each other, so a fault for one API can have the same servers on both sides.
         let (from, to) =
             action.sides().filter(|_| self.link_fault(FaultIndex(0), action).is_some_and(|link| link.only.is_none()))?;
@@ -51,7 +56,7 @@ impl TargetResolver<'_> {
 
     /// Builds the link fault for an action. Returns `None` if the action does not affect links or if either end of the link matches
     /// no process.
-    pub(in crate::sim) fn link_fault(&self, fault: FaultIndex, action: &FaultAction) -> Option<LinkFault> {
+    pub(crate) fn link_fault(&self, fault: FaultIndex, action: &FaultAction) -> Option<LinkFault> {
         let (from, to, is_both_ways, effect, only) = match action {
             FaultAction::Cut { from, to, one_way } => (from, to, !one_way, LinkEffect::Cut, None),
             FaultAction::Loss { from, to, ppm, only } => (from, to, false, LinkEffect::Loss(*ppm), *only),
@@ -72,7 +77,7 @@ impl TargetResolver<'_> {
     }
 
     /// Returns the processes that match the targets, without duplicates.
-    pub(in crate::sim) fn resolve_all(&self, targets: &[Target]) -> Vec<ProcessIndex> {
+    pub(crate) fn resolve_all(&self, targets: &[Target]) -> Vec<ProcessIndex> {
         let mut indexes: Vec<ProcessIndex> = Vec::new();
         for index in targets.iter().flat_map(|target| self.resolve(target)) {
             // Use a list rather than a set, because faults must be applied to processes in file order.
@@ -111,50 +116,6 @@ impl TargetResolver<'_> {
                 self.roles.owner(group, topic, *partition).into_iter().map(server).collect()
             }
             Target::Role(Role::Clients(processes) | Role::Region(processes)) => processes.iter().copied().map(server).collect(),
-        }
-    }
-}
-
-impl FaultAction {
-    /// Returns the `from` and `to` targets of a link fault.
-    pub(crate) fn sides(&self) -> Option<(&[Target], &[Target])> {
-        match self {
-            Self::Cut { from, to, .. }
-            | Self::Loss { from, to, .. }
-            | Self::Delay { from, to, .. }
-            | Self::Flap { from, to, .. }
-            | Self::Jitter { from, to, .. }
-            | Self::ForgetConnections { from, to, .. }
-            | Self::Duplicate { from, to, .. } => Some((from, to)),
-            _ => None,
-        }
-    }
-
-    /// Returns the targets whose processes this action affects directly. The list is empty for a link fault.
-    pub(crate) fn victims(&self) -> &[Target] {
-        match self {
-            Self::Crash { targets, .. }
-            | Self::ShutDown { targets }
-            | Self::RollingRestart { targets, .. }
-            | Self::Restart { targets }
-            | Self::Pause { targets }
-            | Self::SwitchProtocol { targets }
-            | Self::Upgrade { targets, .. }
-            | Self::DiskCapacity { targets, .. }
-            | Self::Disk { targets, .. } => targets,
-            Self::LoseFile { target, .. } | Self::ClockJump { target, .. } | Self::ClockDrift { target, .. } => {
-                std::slice::from_ref(target)
-            }
-            Self::Cut { .. }
-            | Self::Flap { .. }
-            | Self::Loss { .. }
-            | Self::Delay { .. }
-            | Self::Jitter { .. }
-            | Self::ForgetConnections { .. }
-            | Self::Duplicate { .. }
-            | Self::Order(_)
-            | Self::Security(_)
-            | Self::Answer(_) => &[],
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Tracks the scripted faults that are waiting for an event, along with the counters that their triggers need.
 
-use crate::event::{Fact, FaultIndex};
-use crate::ids::ProcessId;
-use crate::scenario::{ActionCounter, RecordCounter, Trigger};
-use crate::sim::process::ProcessIndex;
-use crate::sim::roles::Roles;
-use crate::time::{Duration, Instant};
+use crate::process::ProcessIndex;
+use crate::roles::Roles;
+use tribunal_model::event::{Fact, FaultIndex};
+use tribunal_model::ids::ProcessId;
+use tribunal_model::time::{Duration, Instant};
+use tribunal_scenario::{ActionCounter, RecordCounter, Trigger};
 
 /// A scripted fault that is waiting for its triggering event.
 #[derive(Clone, Debug)]

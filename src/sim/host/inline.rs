@@ -7,8 +7,8 @@ use madsim::runtime::Runtime;
 use super::plain::turn;
 use super::sender::EventSender;
 use super::{HostKind, RunOptions, RunSummary, summary};
-use crate::scenario::Scenario;
-use crate::sim::world::World;
+use crate::world::World;
+use tribunal_scenario::Scenario;
 
 /// Runs a scenario on the current thread, which must be newly spawned.
 pub(super) fn run(scenario: &Scenario, options: &RunOptions, mut events: EventSender) -> RunSummary {

@@ -17,8 +17,8 @@ mod mailbox;
 #[cfg(all(madsim, feature = "madsim"))]
 mod nodes;
 mod plain;
-#[cfg(any(all(madsim, feature = "madsim"), feature = "service"))]
-pub(crate) mod sender;
+#[doc(hidden)]
+pub mod sender;
 mod session;
 #[cfg(all(madsim, feature = "madsim"))]
 mod thread;
@@ -27,10 +27,10 @@ use std::panic::Location;
 
 use super::report::FaultEffect;
 use super::world::World;
-use crate::choice::Pin;
-use crate::event::Event;
-use crate::scenario::Scenario;
-use crate::time::{Duration, Instant};
+use tribunal_model::choice::Pin;
+use tribunal_model::event::Event;
+use tribunal_model::time::{Duration, Instant};
+use tribunal_scenario::Scenario;
 
 pub use session::Session;
 
@@ -120,7 +120,8 @@ impl HostKind {
     }
 }
 
-pub(crate) fn summary(world: &World, host: HostKind) -> RunSummary {
+#[doc(hidden)]
+pub fn summary(world: &World, host: HostKind) -> RunSummary {
     RunSummary {
         host,
         turns: world.turns(),

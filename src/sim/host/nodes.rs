@@ -14,9 +14,9 @@ use madsim::runtime::{Handle, NodeHandle, Runtime};
 use super::mailbox::Mailbox;
 use super::sender::EventSender;
 use super::{HostKind, RunOptions, RunSummary, summary};
-use crate::scenario::Scenario;
-use crate::sim::process::ProcessIndex;
-use crate::sim::world::{ProcessChange, Turn, World};
+use crate::process::ProcessIndex;
+use crate::world::{ProcessChange, Turn, World};
+use tribunal_scenario::Scenario;
 
 /// The state that the host shares with the tasks of its nodes.
 struct NodeHostState {
@@ -61,7 +61,7 @@ async fn run_turns(world: World, mut events: EventSender) -> RunSummary {
     let shared =
         Arc::new(NodeHostState { world: Mutex::new(world), turns, finished: Mailbox::default(), dropped: Mailbox::default() });
     let mut nodes = vec![None; count];
-    let mut madsim_now = crate::time::Instant::ZERO;
+    let mut madsim_now = tribunal_model::time::Instant::ZERO;
     loop {
         // Release the lock before each `await`, because the process's task locks the simulation to run its step.
         let (turn, changes, now) = {

@@ -1,8 +1,8 @@
 //! The plain host, which calls `begin`, `step` and `end` in a loop until the run is over.
 
 use super::{HostKind, Observer, RunOptions, RunSummary, summary};
-use crate::scenario::Scenario;
-use crate::sim::world::World;
+use crate::world::World;
+use tribunal_scenario::Scenario;
 
 pub(super) fn run(scenario: &Scenario, options: &RunOptions, observe: Observer<'_>) -> RunSummary {
     let mut world = World::new(scenario, options.seed, &options.pins, true);

@@ -2,7 +2,7 @@
 
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
-use crate::sim::world::{LocatedEvent, World};
+use crate::world::{LocatedEvent, World};
 
 /// The number of events in a batch.
 const BATCH: usize = 1_024;
@@ -10,19 +10,22 @@ const BATCH: usize = 1_024;
 const BATCHES: usize = 16;
 
 /// The sending end of the event channel. The sender is used inside the madsim runtime.
-pub(crate) struct EventSender {
+#[doc(hidden)]
+pub struct EventSender {
     batch: Vec<LocatedEvent>,
     channel: SyncSender<Vec<LocatedEvent>>,
 }
 
 impl EventSender {
-    pub(crate) fn channel() -> (Self, Receiver<Vec<LocatedEvent>>) {
+    #[doc(hidden)]
+    pub fn channel() -> (Self, Receiver<Vec<LocatedEvent>>) {
         let (channel, batches) = sync_channel(BATCHES);
         (Self { batch: Vec::with_capacity(BATCH + 64), channel }, batches)
     }
 
     /// Collects the simulation's new events and sends them once a batch is full.
-    pub(crate) fn take(&mut self, world: &mut World) {
+    #[doc(hidden)]
+    pub fn take(&mut self, world: &mut World) {
         world.take_events(&mut self.batch);
         if self.batch.len() >= BATCH {
             self.flush();
@@ -31,7 +34,8 @@ impl EventSender {
 
     /// Sends the buffered events. Sending fails only if the observer has panicked. The calling thread reports that panic, so ignore
     /// the error.
-    pub(crate) fn flush(&mut self) {
+    #[doc(hidden)]
+    pub fn flush(&mut self) {
         let batch = std::mem::replace(&mut self.batch, Vec::with_capacity(BATCH + 64));
         self.channel.send(batch).ok();
     }

@@ -1,10 +1,10 @@
 //! A simulation run that the caller advances manually, in order to step through it, fork it or dump its state.
 
 use super::{HostKind, Observer, RunOptions, RunSummary, plain, summary};
-use crate::ids::Step;
-use crate::scenario::Scenario;
-use crate::sim::world::World;
-use crate::time::Instant;
+use crate::world::World;
+use tribunal_model::ids::Step;
+use tribunal_model::time::Instant;
+use tribunal_scenario::Scenario;
 
 /// A run that can be paused at any point. Cloning a session forks the run, and both copies behave identically until a fault is
 /// injected into one of them.

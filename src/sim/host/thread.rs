@@ -7,7 +7,7 @@ use std::panic::resume_unwind;
 
 use super::sender::EventSender;
 use super::{Observer, RunOptions, RunSummary};
-use crate::scenario::Scenario;
+use tribunal_scenario::Scenario;
 
 type HostMain = fn(&Scenario, &RunOptions, EventSender) -> RunSummary;
 

@@ -11,7 +11,7 @@
 //! the second fault applies to the next call instead.
 //!
 //! A single API call from an external client can map to any number of simulated requests, including zero (see
-//! [`World::begin_call`](crate::sim::world::World::begin_call)).
+//! [`World::begin_call`](crate::world::World::begin_call)).
 //!
 //! Invariant: this module holds state only while a response fault is active or an affected call is still in progress.
 
@@ -19,17 +19,17 @@ use tribunal_model::sorted::SortedMap;
 
 use super::network::{Body, Flight};
 use super::{Rejection, Transport};
-use crate::context::{Outgoing, Payload, ReplyTo};
-use crate::error::ErrorCode;
-use crate::event::{CloseReason, ConnectionNumber, DropReason, FaultIndex, MessageFacts, NetworkFact};
-use crate::ids::{PartitionIndex, ProcessId, Step};
-use crate::protocol::Request;
-use crate::scenario::{AnswerHarm, AnswerSpec};
-use crate::sim::env::SimEnv;
-use crate::sim::faults::FaultTask;
-use crate::sim::process::{ProcessIndex, Slots};
-use crate::sim::roles::Roles;
-use crate::time::{Duration, Trail};
+use crate::env::SimEnv;
+use crate::faults::FaultTask;
+use crate::process::{ProcessIndex, Slots};
+use crate::roles::Roles;
+use tribunal_model::context::{Outgoing, Payload, ReplyTo};
+use tribunal_model::error::ErrorCode;
+use tribunal_model::event::{CloseReason, ConnectionNumber, DropReason, FaultIndex, MessageFacts, NetworkFact};
+use tribunal_model::ids::{PartitionIndex, ProcessId, Step};
+use tribunal_model::protocol::Request;
+use tribunal_model::time::{Duration, Trail};
+use tribunal_scenario::{AnswerHarm, AnswerSpec};
 
 /// The active response faults and the calls that they affect.
 #[derive(Clone, Debug, Default)]

@@ -15,13 +15,13 @@ use std::sync::Arc;
 
 use super::network::{Connection, Flight};
 use super::{Inbound, Obstacle, Transport};
-use crate::choice::{ChoiceKind, Odds, Subject};
-use crate::event::{CloseReason, ConnectionNumber, DropReason, NetworkFact, Purpose};
-use crate::ids::ProcessId;
-use crate::sim::env::SimEnv;
-use crate::sim::faults::FaultTask;
-use crate::sim::process::{ProcessIndex, Slots};
-use crate::time::{Duration, Instant, Trail};
+use crate::env::SimEnv;
+use crate::faults::FaultTask;
+use crate::process::{ProcessIndex, Slots};
+use tribunal_model::choice::{ChoiceKind, Odds, Subject};
+use tribunal_model::event::{CloseReason, ConnectionNumber, DropReason, NetworkFact, Purpose};
+use tribunal_model::ids::ProcessId;
+use tribunal_model::time::{Duration, Instant, Trail};
 
 /// The times at which the operating system sends a SYN, relative to the first attempt. The last entry is the time at which the
 /// connection attempt fails.

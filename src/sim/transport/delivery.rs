@@ -11,15 +11,17 @@ use std::sync::Arc;
 use super::network::{Body, Connection, Flight, Opener};
 use super::retransmission::Way;
 use super::{Admission, Inbound, Transport, Unfinished};
-use crate::choice::{ChoiceKind, Odds, Subject};
-use crate::context::{Message, Outgoing, Payload, ReplyTo};
-use crate::event::{Acks, CloseReason, ConnectionNumber, CrashKind, DropReason, FaultIndex, MessageFacts, NetworkFact, Purpose};
-use crate::ids::{CorrelationId, ProcessId, Step};
-use crate::protocol::Request;
-use crate::scenario::MessageSpec;
-use crate::sim::env::SimEnv;
-use crate::sim::process::{Instance, ProcessIndex, Slots};
-use crate::time::{Duration, Instant, Trail};
+use crate::env::SimEnv;
+use crate::process::{Instance, ProcessIndex, Slots};
+use tribunal_model::choice::{ChoiceKind, Odds, Subject};
+use tribunal_model::context::{Message, Outgoing, Payload, ReplyTo};
+use tribunal_model::event::{
+    Acks, CloseReason, ConnectionNumber, CrashKind, DropReason, FaultIndex, MessageFacts, NetworkFact, Purpose,
+};
+use tribunal_model::ids::{CorrelationId, ProcessId, Step};
+use tribunal_model::protocol::Request;
+use tribunal_model::time::{Duration, Instant, Trail};
+use tribunal_scenario::MessageSpec;
 
 /// The `Subject` ID that identifies random choices about connection resets. This ID does not collide with any Kafka API key.
 const RESET: u64 = 1_000;

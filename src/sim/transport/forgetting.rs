@@ -11,11 +11,11 @@
 
 use super::Transport;
 use super::network::Flight;
-use crate::event::{ConnectionNumber, DropReason, FaultIndex, NetworkFact};
-use crate::ids::ProcessId;
-use crate::sim::env::SimEnv;
-use crate::sim::faults::links::LinkFault;
-use crate::time::Trail;
+use crate::env::SimEnv;
+use crate::faults::links::LinkFault;
+use tribunal_model::event::{ConnectionNumber, DropReason, FaultIndex, NetworkFact};
+use tribunal_model::ids::ProcessId;
+use tribunal_model::time::Trail;
 
 impl Transport {
     /// Forgets every connection that is established between the two sides of a fault.

@@ -19,25 +19,25 @@ use super::Transport;
 use super::network::Flight;
 use super::retransmission::Way;
 use super::tokens::UserToken;
-use crate::context::Command;
-use crate::controller::records::MetadataRecord;
-use crate::event::{CloseReason, ConnectionNumber, DropReason, FaultIndex, NetworkFact, WorldFact};
-use crate::ids::{ProcessId, Step};
-use crate::protocol::{AlterUserScramCredentialsRequest, CreateAclsRequest, CredentialChange, DeleteAclsRequest};
-use crate::scenario::{Holder, Scenario, Security, SecurityFault, Validity};
-use crate::security::{ANONYMOUS, AclFilter, Identity, Login, Peer, ScramMechanism, Secret};
-use crate::sim::env::SimEnv;
-use crate::sim::faults::FaultTask;
-use crate::sim::process::{ProcessIndex, Slots};
-use crate::time::{Duration, Instant, Timestamp, Trail};
+use crate::env::SimEnv;
+use crate::faults::FaultTask;
+use crate::process::{ProcessIndex, Slots};
+use tribunal_kafka::controller::records::MetadataRecord;
+use tribunal_model::context::Command;
+use tribunal_model::event::{CloseReason, ConnectionNumber, DropReason, FaultIndex, NetworkFact, WorldFact};
+use tribunal_model::ids::{ProcessId, Step};
+use tribunal_model::protocol::{AlterUserScramCredentialsRequest, CreateAclsRequest, CredentialChange, DeleteAclsRequest};
+use tribunal_model::security::{ANONYMOUS, AclFilter, Identity, Login, Peer, ScramMechanism, Secret};
 use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_model::time::{Duration, Instant, Timestamp, Trail};
+use tribunal_scenario::{Holder, Scenario, Security, SecurityFault, Validity};
 
 /// The minimum number of stored authentication sessions at which the simulator starts removing the sessions of closed connections.
 const SESSIONS_KEPT: usize = 256;
 
 /// The authentication state of a simulation. Most simulations do not enable security.
 #[derive(Clone, Debug)]
-pub(in crate::sim) struct Handshakes {
+pub(crate) struct Handshakes {
     spec: Arc<Security>,
     /// The reading of the operator's wall clock at the start of the run, in microseconds after [`Timestamp::RUN_START`].
     /// Certificate validity periods are relative to this time.
@@ -66,7 +66,7 @@ struct AuthSession {
 }
 
 /// Returns the credential and ACL records that bootstrap a scenario's metadata log.
-pub(in crate::sim) fn first_records(security: &Security) -> Vec<MetadataRecord> {
+pub(crate) fn first_records(security: &Security) -> Vec<MetadataRecord> {
     let with_password = security.users.iter().filter(|user| user.can_log_in());
     let passwords = with_password.flat_map(|user| CredentialChange::all(&user.name, Some(Secret::FIRST)));
     let acls = security.users.iter().flat_map(|user| &user.acls).map(|acl| MetadataRecord::Acl(Arc::new(acl.clone()), true));

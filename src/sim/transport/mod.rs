@@ -31,13 +31,13 @@ pub(super) use self::retransmission::Way;
 use super::env::SimEnv;
 use super::faults::links::{LinkEffect, LinkFault, LinkFaults};
 use super::process::ProcessIndex;
-use crate::choice::{ChoiceKind, Odds, Subject};
-use crate::context::{Message, Outgoing};
-use crate::event::{ConnectionNumber, DropReason, FaultFact, FaultIndex, GroupId, MemberId, Purpose};
-use crate::ids::{ProcessId, Step};
-use crate::scenario::Scenario;
-use crate::security::Peer;
-use crate::time::{Duration, Trail};
+use tribunal_model::choice::{ChoiceKind, Odds, Subject};
+use tribunal_model::context::{Message, Outgoing};
+use tribunal_model::event::{ConnectionNumber, DropReason, FaultFact, FaultIndex, GroupId, MemberId, Purpose};
+use tribunal_model::ids::{ProcessId, Step};
+use tribunal_model::security::Peer;
+use tribunal_model::time::{Duration, Trail};
+use tribunal_scenario::Scenario;
 
 /// The `Subject` ID that identifies random choices about messages to and from a dependency. This ID does not collide with any Kafka
 /// API key.

@@ -13,11 +13,11 @@ use std::sync::Arc;
 
 use super::Inbound;
 use super::retransmission::Way;
-use crate::event::{CloseReason, ConnectionNumber, FaultIndex, Purpose};
-use crate::ids::{CorrelationId, Incarnation, Step};
-use crate::protocol::{Request, Response};
-use crate::sim::process::{Instance, ProcessIndex};
-use crate::time::{Duration, Instant, Trail};
+use crate::process::{Instance, ProcessIndex};
+use tribunal_model::event::{CloseReason, ConnectionNumber, FaultIndex, Purpose};
+use tribunal_model::ids::{CorrelationId, Incarnation, Step};
+use tribunal_model::protocol::{Request, Response};
+use tribunal_model::time::{Duration, Instant, Trail};
 
 /// A message in flight.
 #[derive(Clone, Debug)]

@@ -23,13 +23,13 @@ use std::sync::Arc;
 
 use super::network::{Body, Connection, Flight};
 use super::{Inbound, Obstacle, Transport};
-use crate::choice::{ChoiceKind, Odds};
-use crate::event::{CloseReason, ConnectionNumber, CrashKind, DropReason, NetworkFact};
-use crate::ids::Step;
-use crate::sim::env::SimEnv;
-use crate::sim::faults::FaultTask;
-use crate::sim::process::{ProcessIndex, Slots};
-use crate::time::{Duration, Instant};
+use crate::env::SimEnv;
+use crate::faults::FaultTask;
+use crate::process::{ProcessIndex, Slots};
+use tribunal_model::choice::{ChoiceKind, Odds};
+use tribunal_model::event::{CloseReason, ConnectionNumber, CrashKind, DropReason, NetworkFact};
+use tribunal_model::ids::Step;
+use tribunal_model::time::{Duration, Instant};
 
 /// The delay before the first retransmission, in addition to one round trip (`TCP_RTO_MIN`).
 const RETRANSMISSION_TIMEOUT: Duration = Duration::from_millis(200);
@@ -46,7 +46,7 @@ const AGAIN: u64 = 1 << 34;
 
 /// The direction of traffic on a connection. Connection resets travel in the same direction as responses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::sim) enum Way {
+pub(crate) enum Way {
     Requests,
     Responses,
 }

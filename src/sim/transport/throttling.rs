@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use super::Transport;
 use super::network::Flight;
-use crate::event::ConnectionNumber;
-use crate::sim::env::SimEnv;
-use crate::sim::faults::FaultTask;
-use crate::time::Duration;
+use crate::env::SimEnv;
+use crate::faults::FaultTask;
+use tribunal_model::event::ConnectionNumber;
+use tribunal_model::time::Duration;
 
 /// The time that a broker gets to handle a request with `acks=0` on a connection that was muted.
 const UNANSWERED_REQUEST_TIME: Duration = Duration::from_millis(1);

@@ -12,12 +12,12 @@
 
 use std::sync::Arc;
 
-use crate::event::{FaultIndex, WorldFact};
-use crate::ids::ProcessId;
-use crate::scenario::TokenSpec;
-use crate::sim::env::SimEnv;
-use crate::sim::faults::FaultTask;
-use crate::time::{Duration, Instant, Trail};
+use crate::env::SimEnv;
+use crate::faults::FaultTask;
+use tribunal_model::event::{FaultIndex, WorldFact};
+use tribunal_model::ids::ProcessId;
+use tribunal_model::time::{Duration, Instant, Trail};
+use tribunal_scenario::TokenSpec;
 
 /// The token that a user's clients currently present.
 #[derive(Clone, Debug)]

@@ -5,11 +5,11 @@
 //! machine loses power, no notification is sent and the member's locks expire instead.
 
 use super::{Transport, Way};
-use crate::event::ConnectionNumber;
-use crate::sim::env::SimEnv;
-use crate::sim::faults::FaultTask;
-use crate::sim::process::ProcessIndex;
-use crate::time::Duration;
+use crate::env::SimEnv;
+use crate::faults::FaultTask;
+use crate::process::ProcessIndex;
+use tribunal_model::event::ConnectionNumber;
+use tribunal_model::time::Duration;
 
 /// The time from the end of a connection, or from the arrival of its last request, until the server is notified.
 const NOTIFY_AFTER: Duration = Duration::from_millis(1);

@@ -9,21 +9,22 @@
 use std::sync::Arc;
 
 use super::World;
-use crate::context::{Command, Effect};
-use crate::event::{ConnectionNumber, CrashKind, FaultFact, FaultIndex, WorldFact};
-use crate::ids::ProcessId;
-use crate::scenario::FaultAction;
-use crate::sim::chaos::{RETRY_INTERVAL, crash_point};
-use crate::sim::faults::FaultTask;
-use crate::sim::faults::shutdown::{CHECK_INTERVAL, RollingStep};
-use crate::sim::faults::targets::TargetResolver;
-use crate::sim::process::{Instance, PendingCrash, PendingInput, ProcessIndex};
-use crate::sim::transport::Inbound;
-use crate::time::Trail;
+use crate::chaos::{RETRY_INTERVAL, crash_point};
+use crate::faults::FaultTask;
+use crate::faults::shutdown::{CHECK_INTERVAL, RollingStep};
+use crate::faults::targets::TargetResolver;
+use crate::process::{Instance, PendingCrash, PendingInput, ProcessIndex};
+use crate::transport::Inbound;
+use tribunal_model::context::{Command, Effect};
+use tribunal_model::event::{ConnectionNumber, CrashKind, FaultFact, FaultIndex, WorldFact};
+use tribunal_model::ids::ProcessId;
+use tribunal_model::time::Trail;
+use tribunal_scenario::FaultAction;
 
 impl World {
     /// Returns a resolver that maps fault targets to the processes that currently match them.
-    pub(crate) fn targets(&self) -> TargetResolver<'_> {
+    #[doc(hidden)]
+    pub fn targets(&self) -> TargetResolver<'_> {
         TargetResolver { setup: &self.env.setup, roles: &self.env.roles }
     }
 

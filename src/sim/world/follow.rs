@@ -5,9 +5,11 @@
 use std::sync::Arc;
 
 use super::World;
-use crate::event::{ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, QuorumRole, RaftFact, ReplicaFact, TransactionFact};
-use crate::ids::{ProcessId, TopicPartition};
-use crate::sim::process::ProcessIndex;
+use crate::process::ProcessIndex;
+use tribunal_model::event::{
+    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, QuorumRole, RaftFact, ReplicaFact, TransactionFact,
+};
+use tribunal_model::ids::{ProcessId, TopicPartition};
 
 impl World {
     pub(super) fn follow(&mut self, index: ProcessIndex, event: &Event) {

@@ -7,19 +7,20 @@
 use std::sync::Arc;
 
 use super::World;
-use crate::event::FaultIndex;
-use crate::scenario::{FaultSpec, Scenario, When, run_text};
-use crate::sim::faults::FaultTask;
-use crate::sim::inputs::WorldInput;
-use crate::sim::process::ProcessIndex;
-use crate::sim::script::Script;
-use crate::sim::setup::Setup;
-use crate::time::Instant;
+use crate::faults::FaultTask;
+use crate::inputs::WorldInput;
+use crate::process::ProcessIndex;
+use crate::script::Script;
+use crate::setup::Setup;
+use tribunal_model::event::FaultIndex;
+use tribunal_model::time::Instant;
+use tribunal_scenario::{FaultSpec, Scenario, When, run_text};
 
 impl World {
     /// Adds a scenario's new clients, along with its commands and faults from time `from` onward. The scenario must also contain
     /// all existing processes with their current IDs.
-    pub(crate) fn grow(&mut self, scenario: &Scenario, from: Instant) {
+    #[doc(hidden)]
+    pub fn grow(&mut self, scenario: &Scenario, from: Instant) {
         assert!(from > self.env.now, "anything added to a running simulation must be scheduled in the future");
         // An injected fault is copied verbatim into the text, so omit the comments, which could contain a password.
         self.inputs.note(|| WorldInput::Grow { text: run_text(&scenario.text), from });
@@ -74,7 +75,8 @@ impl World {
     }
 
     /// Ends a fault at time `at`, as if the scenario had specified that end time from the start.
-    pub(crate) fn end_fault(&mut self, number: usize, at: Instant) {
+    #[doc(hidden)]
+    pub fn end_fault(&mut self, number: usize, at: Instant) {
         let fault = fault_index(number);
         self.inputs.note(|| WorldInput::EndFault { fault, at });
         self.env.schedule_fault(at, FaultTask::Heal(fault));
@@ -82,7 +84,8 @@ impl World {
 
     /// Selects the startup order that session files of format 1 were recorded with. In those sessions, only a cluster with regions
     /// waits for its brokers, and no client waits for the topics.
-    pub(crate) fn start_as_in_format_1(&mut self, scenario: &Scenario) {
+    #[doc(hidden)]
+    pub fn start_as_in_format_1(&mut self, scenario: &Scenario) {
         self.startup.use_format_1(scenario);
     }
 }

@@ -1,16 +1,16 @@
-//! The calls with which a host connects external clients and records its inputs (see [`crate::sim::outside`]).
+//! The calls with which a host connects external clients and records its inputs (see [`crate::outside`]).
 
 use std::sync::Arc;
 
 use super::World;
-use crate::event::{ClientFact, ConnectionNumber, CrashKind, RunFacts};
-use crate::ids::{CorrelationId, ProcessId};
-use crate::protocol::Request;
-use crate::scenario::{Holder, Scenario, Security};
-use crate::security::{Identity, Login, Peer, Secret};
-use crate::sim::inputs::{InputLog, WorldInput};
-use crate::sim::outside::{Arrival, Reachable};
-use crate::time::{Duration, Instant, Timestamp, Trail};
+use crate::inputs::{InputLog, WorldInput};
+use crate::outside::{Arrival, Reachable};
+use tribunal_model::event::{ClientFact, ConnectionNumber, CrashKind, RunFacts};
+use tribunal_model::ids::{CorrelationId, ProcessId};
+use tribunal_model::protocol::Request;
+use tribunal_model::security::{Identity, Login, Peer, Secret};
+use tribunal_model::time::{Duration, Instant, Timestamp, Trail};
+use tribunal_scenario::{Holder, Scenario, Security};
 
 impl World {
     /// Opens a connection from an external client to a server.

@@ -1,15 +1,15 @@
 //! Read-only access to the simulation state between state machine steps, for use by hosts and reports.
 
 use super::World;
-use crate::choice::Pin;
-use crate::ids::{BrokerId, ProcessId, Step};
-use crate::node::Node;
-use crate::scenario::{ChaosKind, FaultSpec};
-use crate::sim::disk::SimDisk;
-use crate::sim::process::Process;
-use crate::sim::report::FaultEffect;
-use crate::sim::transport::Flight;
-use crate::time::Instant;
+use crate::disk::SimDisk;
+use crate::process::Process;
+use crate::report::FaultEffect;
+use crate::transport::Flight;
+use tribunal_kafka::node::Node;
+use tribunal_model::choice::Pin;
+use tribunal_model::ids::{BrokerId, ProcessId, Step};
+use tribunal_model::time::Instant;
+use tribunal_scenario::{ChaosKind, FaultSpec};
 
 impl World {
     /// Returns the number of processes.
@@ -97,7 +97,8 @@ impl World {
     }
 
     /// Returns the scripted faults, including those that were added during the run.
-    pub(crate) fn scripted_faults(&self) -> Vec<FaultSpec> {
+    #[doc(hidden)]
+    pub fn scripted_faults(&self) -> Vec<FaultSpec> {
         self.faults.scripted()
     }
 

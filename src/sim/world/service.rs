@@ -7,12 +7,12 @@
 use std::sync::Arc;
 
 use super::World;
-use crate::context::{Command, ServiceCall, ServiceReply};
-use crate::event::{ClientFact, CrashKind};
-use crate::ids::{Incarnation, ProcessId};
-use crate::node::Node;
-use crate::sim::process::{PendingInput, Process};
-use crate::time::{Duration, Instant, Timestamp, Trail};
+use crate::process::{PendingInput, Process};
+use tribunal_kafka::node::Node;
+use tribunal_model::context::{Command, ServiceCall, ServiceReply};
+use tribunal_model::event::{ClientFact, CrashKind};
+use tribunal_model::ids::{Incarnation, ProcessId};
+use tribunal_model::time::{Duration, Instant, Timestamp, Trail};
 
 impl World {
     /// Passes a call from a service to one of its clients. The call is lost if the process is down.

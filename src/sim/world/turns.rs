@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use super::{ProcessChange, Turn, World};
-use crate::context::{Command, Effect, Input, Moment};
-use crate::event::{CloseReason, CrashKind, FaultIndex, Purpose, WorldFact};
-use crate::ids::Step;
-use crate::sim::process::{PendingInput, ProcessIndex, worse};
-use crate::sim::transport::{Admission, Flight, Inbound, Rejection};
-use crate::time::{Duration, Trail};
+use crate::process::{PendingInput, ProcessIndex, worse};
+use crate::transport::{Admission, Flight, Inbound, Rejection};
+use tribunal_model::context::{Command, Effect, Input, Moment};
+use tribunal_model::event::{CloseReason, CrashKind, FaultIndex, Purpose, WorldFact};
+use tribunal_model::ids::Step;
+use tribunal_model::time::{Duration, Trail};
 
 impl World {
     /// Starts a process that is down.

@@ -117,9 +117,9 @@ fn address_of(target: &str) -> String {
     let file = target.split('#').next().unwrap_or_default();
     match file.strip_suffix(".md") {
         _ if target.starts_with("https://") => format!(" ({target})"),
-        Some(page) => tribunal::book::page(page.trim_start_matches("../"))
-            .or_else(|| tribunal::book::page(tribunal::book::short(page)))
-            .map_or_else(String::new, |(name, _)| format!(" ({})", tribunal::book::short(name))),
+        Some(page) => tribunal_book::page(page.trim_start_matches("../"))
+            .or_else(|| tribunal_book::page(tribunal_book::short(page)))
+            .map_or_else(String::new, |(name, _)| format!(" ({})", tribunal_book::short(name))),
         None => String::new(),
     }
 }

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use clap::Args;
-use tribunal::book::{self, Entry, PAGES};
 use tribunal::config::nearest;
+use tribunal_book::{self as book, Entry, PAGES};
 use tribunal_console::files::{self, quoted};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::stories::DOOR;

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use super::{CallAccount, ON_ITS_WAY, TransactionCounts};
-use crate::trace::Names;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, Event, TransactionCall, TransactionFact, TransactionalId};
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::Instant;
+use tribunal_trace::Names;
 
 #[derive(Clone, Debug, Default)]
 struct CallerAccount {

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use super::text::NOTICED;
 use super::{Span, TopicAccount, keep_longest};
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
-use crate::trace::Names;
 use tribunal_model::event::{ControllerFact, ReplicaFact, is_internal};
 use tribunal_model::ids::{TopicId, TopicPartition};
 use tribunal_model::time::Instant;
+use tribunal_trace::Names;
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Leadership {

@@ -12,10 +12,10 @@ use super::Missing;
 use crate::check::shared::elections::{Election, Elections};
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::log_copy::{DiskState, LogCopy};
-use crate::trace::Names;
 use tribunal_model::event::{Acks, BatchFacts, ControllerFact, CrashKind, Event, Fact, LogFact, TruncationReason, WorldFact};
 use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, TopicId, TopicPartition};
 use tribunal_model::time::Instant;
+use tribunal_trace::Names;
 
 /// The reason why records are missing from a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

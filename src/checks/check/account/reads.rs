@@ -16,11 +16,11 @@ use super::{ON_ITS_WAY, ReaderAccount, Span, keep_longest};
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::ranges::Ranges;
 use crate::check::shared::state::SharedState;
-use crate::trace::Names;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, Event, GroupFact, GroupId, PollFacts, PositionReason, ReadRecord};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::time::Instant;
+use tribunal_trace::Names;
 
 #[derive(Clone, Debug)]
 struct ReadProgress {

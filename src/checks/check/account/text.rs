@@ -12,7 +12,7 @@ use tribunal_model::event::keys::escaped;
 use tribunal_model::event::{SHARE_STATE_TOPIC, counted};
 use tribunal_model::time::Duration;
 
-use crate::trace::fold::thousands;
+use tribunal_trace::fold::thousands;
 
 /// The shortest wait that the summary reports.
 pub(super) const NOTICED: Duration = Duration(1_000_000);

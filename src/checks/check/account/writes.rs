@@ -8,11 +8,11 @@ use super::losses::{How, Lost, Occasions};
 use super::sends::Sends;
 use super::{ON_ITS_WAY, ProducerAccount, Span, UnwritableTopic, keep_longest};
 use crate::check::shared::state::SharedState;
-use crate::trace::Names;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Acks, BatchFacts, ClientFact, Event, RecordFacts};
 use tribunal_model::ids::{Digest, Offset, ProcessId, TopicId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
+use tribunal_trace::Names;
 
 #[derive(Clone, Debug, Default)]
 struct WriterAccount {

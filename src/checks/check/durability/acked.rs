@@ -15,9 +15,9 @@ use crate::check::finding::{CheckContext, Finding, Violation};
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::liveness::Liveness;
 use crate::check::shared::log_copy::LogCopy;
-use crate::trace::Names;
 use tribunal_model::event::{Acks, counted};
 use tribunal_model::ids::{BrokerId, Digest, Offset, ProcessId, Step, TopicPartition};
+use tribunal_trace::Names;
 
 #[derive(Clone, Copy, Debug)]
 pub(in crate::check) struct AckedRecord {

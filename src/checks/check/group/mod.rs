@@ -25,10 +25,10 @@ use std::sync::Arc;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::KafkaFault;
-use crate::trace::Names;
-use crate::trace::view::GroupView;
 use tribunal_model::event::{Event, GroupFact, GroupId, GroupKind, GroupState, MemberId, offsets_partition};
 use tribunal_model::ids::{LeaderEpoch, PartitionIndex, ProcessId, Step, TopicPartition};
+use tribunal_trace::Names;
+use tribunal_trace::view::GroupView;
 
 /// All groups, and all consumers that have ever been group members.
 #[derive(Clone, Debug, Default)]

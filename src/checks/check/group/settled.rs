@@ -8,9 +8,9 @@ use tribunal_model::sorted::SortedSet;
 use super::super::{Place, ViolationKind};
 use super::{ObservedGroup, ObservedGroups};
 use crate::check::shared::quiet::Unsettled;
-use crate::trace::Names;
 use tribunal_model::event::{GroupId, GroupState};
 use tribunal_model::ids::{Offset, Step, TopicPartition};
+use tribunal_trace::Names;
 
 /// Returns a description of the first group that has a coordinator but has not converged, and the step of the latest decision about
 /// that group. Only the owners of `partitions` are examined.

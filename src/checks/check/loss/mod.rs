@@ -16,9 +16,6 @@ use std::fmt;
 
 use super::{CheckResult, Place, claim};
 use crate::check::durability::acked::acks_word;
-use crate::trace::Names;
-use crate::trace::narration::listed;
-use crate::trace::narration::timeline::FollowedRecord;
 use advice::capitalized_advice;
 pub use advice::{advice, without_setting};
 use metadata::MetadataStory;
@@ -26,6 +23,9 @@ use removal::Removal;
 use story::{Copies, LeaderNow, LossStory};
 use tribunal_model::event::{Event, Fact, RunFacts, WorldFact};
 use tribunal_model::ids::{ProcessId, Step};
+use tribunal_trace::Names;
+use tribunal_trace::narration::listed;
+use tribunal_trace::narration::timeline::FollowedRecord;
 
 /// The former name of [`Explanation`].
 #[doc(hidden)]

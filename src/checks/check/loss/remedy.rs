@@ -4,9 +4,9 @@ use super::Suggestion;
 use super::removal::{CopyRemoval, DiskHistory};
 use super::story::LossStory;
 use crate::check::KafkaFault;
-use crate::trace::Names;
 use tribunal_model::event::{Acks, TruncationReason};
 use tribunal_model::ids::ProcessId;
+use tribunal_trace::Names;
 
 /// Returns the main cause of the loss as a sentence.
 pub(super) fn cause(story: &LossStory<'_>, names: &Names) -> String {

@@ -11,8 +11,6 @@ use super::removal::{CopyRemoval, DiskHistory, Removal};
 use crate::check::shared::elections::{Election, Elections};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
-use crate::trace::Names;
-use crate::trace::keys::escaped;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
     Acks, ClientFact, ControllerFact, CrashKind, DiskFault, Event, Fact, LogFact, PartitionFacts, RecoveryFacts, ReplicaFact,
@@ -20,6 +18,8 @@ use tribunal_model::event::{
 };
 use tribunal_model::files::{FileName, FilePath, Folder};
 use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, Step};
+use tribunal_trace::Names;
+use tribunal_trace::keys::escaped;
 
 /// The history of an acknowledged record that was lost.
 pub(super) struct LossStory<'a> {

@@ -6,9 +6,9 @@ use crate::check::checks::Checks;
 use crate::check::counts::Counts;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
-use crate::trace::Names;
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, TopicPartition};
+use tribunal_trace::Names;
 
 /// The state of a run after a given event.
 #[derive(Clone, Copy, Debug)]

@@ -7,11 +7,11 @@ use crate::check::shared::liveness::Liveness;
 use crate::check::shared::log_copy::LogCopy;
 use crate::check::shared::state::SharedState;
 use crate::check::{KafkaFault, ViolationKind};
-use crate::trace::Names;
 use tribunal_model::event::{GroupId, OFFSETS_TOPIC, counted, is_internal, offsets_partition};
 use tribunal_model::ids::{BrokerSet, Offset, ProcessId, Step};
 use tribunal_model::sorted::SortedSet;
 use tribunal_model::time::Instant;
+use tribunal_trace::Names;
 
 pub(super) const NO_QUORUM_LEADER: ViolationKind = ViolationKind("no-quorum-leader");
 

@@ -38,7 +38,7 @@ fn frames() {
 
 #[test]
 fn the_book_lists_every_key_and_every_challenge() {
-    let page = tribunal::book::PAGES.iter().find(|(name, _)| *name == "playground").expect("the book has the page").1;
+    let page = tribunal_book::PAGES.iter().find(|(name, _)| *name == "playground").expect("the book has the page").1;
     assert!(crate::terminal::KEYS.iter().all(|(key, text)| page.contains(&format!("| `{key}` | {text} |"))));
     assert!(crate::challenge::CHALLENGES.iter().all(|challenge| page.contains(challenge.goal)));
 }

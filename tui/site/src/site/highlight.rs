@@ -203,7 +203,7 @@ fn delimited(text: &str, open: &str, close: &str, escapes: bool) -> Option<usize
 mod tests {
     use proptest::prelude::*;
     use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag, TextMergeStream};
-    use tribunal::book::PAGES;
+    use tribunal_book::PAGES;
 
     use super::*;
 

@@ -17,8 +17,8 @@ mod sidebar;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use pulldown_cmark::{CodeBlockKind, CowStr, Event, HeadingLevel, Options, Parser, Tag, TagEnd, TextMergeStream, html};
-use tribunal::book::{Entry, MovedPage, PAGES, PICTURES, contents, moved};
 use tribunal::scenario::embedded;
+use tribunal_book::{Entry, MovedPage, PAGES, PICTURES, contents, moved};
 use tribunal_console::markup;
 
 use crate::page::link::FrameLink;
@@ -345,8 +345,8 @@ mod tests {
         assert_eq!(moved().count(), table.lines().filter(|line| !line.starts_with('#') && !line.is_empty()).count(), "a tab each");
         // A separate test checks all links, including that these headings exist.
         for MovedPage { old, new, anchor } in moved() {
-            assert_eq!(tribunal::book::place(old), Some((new, anchor)), "{old}");
-            assert_eq!(tribunal::book::page(old).map(|(name, _)| name), Some(new), "{old} leads to no page");
+            assert_eq!(tribunal_book::place(old), Some((new, anchor)), "{old}");
+            assert_eq!(tribunal_book::page(old).map(|(name, _)| name), Some(new), "{old} leads to no page");
             let text = file(&path_of(old), Beside::default()).expect("an old name has a file").text;
             let link = attributes(&text, "href=\"").next().expect("it has a link");
             assert_eq!(resolved(&path_of(old), link), (path_of(new), anchor.unwrap_or_default().to_owned()));

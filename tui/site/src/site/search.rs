@@ -4,7 +4,7 @@
 
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use serde::Serialize;
-use tribunal::book::PAGES;
+use tribunal_book::PAGES;
 
 use super::{anchor, path_of, title_of};
 

@@ -5,7 +5,7 @@
 //! keeps that entry in view.
 
 use pulldown_cmark::HeadingLevel;
-use tribunal::book::{Entry, contents, parent};
+use tribunal_book::{Entry, contents, parent};
 use tribunal_console::markup;
 
 use super::{anchor, path_of, title_of};
@@ -79,7 +79,7 @@ fn details(summary: &str, items: &str, is_open: bool) -> String {
 
 #[cfg(test)]
 mod tests {
-    use tribunal::book::PAGES;
+    use tribunal_book::PAGES;
 
     use super::super::{Beside, page};
     use super::*;

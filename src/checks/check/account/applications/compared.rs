@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::Applications;
 use crate::check::account::history::SentContent;
-use crate::trace::Names;
 use tribunal_model::ids::{Step, TopicPartition};
+use tribunal_trace::Names;
 
 /// The maximum number of records that a comparison lists for each kind of difference.
 const NAMED: usize = 3;

@@ -7,10 +7,10 @@ use crate::check::Place;
 use crate::check::account::Missing;
 use crate::check::account::history::{SendHistory, SentContent};
 use crate::check::account::losses::Losses;
-use crate::trace::Names;
 use tribunal_model::event::{Acks, FaultIndex, TransactionState, is_internal, keys};
 use tribunal_model::ids::{Digest, Offset, PartitionIndex, Step, TopicId, TopicPartition};
 use tribunal_model::time::Duration;
+use tribunal_trace::Names;
 
 /// The maximum number of records that are named for each kind of problem.
 const EXAMPLES_MAX: usize = 3;

@@ -34,12 +34,12 @@ use crate::check::shared::quiet::QuietTime;
 use crate::check::storage::Keeping;
 use crate::check::transactions::CoordinatedIds;
 use crate::check::transactions::applications::ApplicationTransactions;
-use crate::trace::Names;
 use tribunal_model::config::TransactionRules;
 use tribunal_model::event::{Event, Fact, GroupId, GroupKind, NetworkFact};
 use tribunal_model::ids::{BrokerSet, LeaderEpoch, Offset, ProcessId, TopicId, TopicPartition};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant};
+use tribunal_trace::Names;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct SharedState {

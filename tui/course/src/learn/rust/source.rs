@@ -1,6 +1,6 @@
 //! Generates the starter, the solution and the `kafka` support crate from the library's source code.
 
-use tribunal::book::SOURCES;
+use tribunal::KAFKA_SOURCES as SOURCES;
 use tribunal_console::text::wrapped;
 
 /// The source of the support crate, without the built-in functions.

@@ -1,0 +1,62 @@
+//! The `tribunal` library without the book and the optional modules. Applications should depend on `tribunal`, which re-exports
+//! everything in this crate.
+//!
+//! The crates of the program depend on this crate under the name `tribunal`, so editing the book does not recompile them.
+
+mod compat;
+#[doc(hidden)]
+pub mod escape;
+pub mod guide;
+pub mod history;
+pub mod live;
+pub mod trial;
+
+/// The deterministic simulator that runs Kafka's state machines on a simulated network, disks and clocks.
+pub mod sim {
+    #[doc(inline)]
+    pub use tribunal_sim::*;
+
+    pub use crate::compat::sim::*;
+}
+
+#[doc(inline)]
+pub use tribunal_checks::{check, marks};
+#[doc(hidden)]
+pub use tribunal_kafka::SOURCES as KAFKA_SOURCES;
+#[doc(inline)]
+pub use tribunal_kafka::{broker, client, controller, coordinator, log, node, raft, replica};
+#[doc(inline)]
+pub use tribunal_model::{choice, config, context, error, event, files, ids, pattern, protocol, record, security, time};
+#[doc(inline)]
+pub use tribunal_scenario as scenario;
+#[doc(hidden)]
+pub use tribunal_scenario::encoding;
+#[doc(inline)]
+pub use tribunal_trace as trace;
+
+#[doc(inline)]
+pub use check::{CLAIMS, CheckResult, Claim, CustomCheck, RunState, Status};
+#[doc(inline)]
+pub use event::{
+    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, NetworkFact, RaftFact, ReplicaFact, WorldFact,
+};
+#[doc(inline)]
+pub use ids::{BrokerId, Offset, ProcessId, Step, TopicPartition};
+#[doc(inline)]
+pub use scenario::{ConsumerBuilder, FaultBuilder, ProducerBuilder, Scenario, ScenarioBuilder, ScenarioError, TopicBuilder};
+#[doc(inline)]
+pub use time::{Duration, Instant};
+#[doc(inline)]
+pub use trace::{Names, Trace};
+#[doc(inline)]
+pub use trial::batch::{Batch, Failure, FailureKind, run_seeds};
+#[doc(inline)]
+pub use trial::explore::Plan;
+#[doc(inline)]
+pub use trial::verdict::{FailureReason, Verdict, VerdictStatus};
+#[doc(inline)]
+pub use trial::{Outcome, Trial, run};
+#[allow(deprecated, reason = "the deprecated names are still exported")]
+pub use trial::{batch::run_seeds_with, run_with};
+#[doc(hidden)]
+pub use {check::OwnCheck, scenario::Mistake};

@@ -1,0 +1,238 @@
+//! Runs scenarios, checks the runs and compares the results with each scenario's expectation.
+//!
+//! Use [`run`] for one seed, [`run_seeds`](batch::run_seeds) for many seeds, and [`Trial`] for either with additional options.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`batch`] | aggregates the results of many runs |
+//! | [`explore`] | distributes seeds across all cores |
+//! | [`verdict`] | decides whether a run passed |
+//! | [`remedy`] | finds settings that would have prevented a loss |
+//! | [`shrink`] | reduces a failing scenario to a minimal example |
+//! | [`doom`] | finds the point at which a failure became inevitable |
+//! | [`what_if`] | lists the faults that can be injected at a step |
+
+pub mod batch;
+pub mod doom;
+pub mod explore;
+mod options;
+pub mod remedy;
+pub mod shrink;
+#[doc(hidden)]
+pub mod test_output;
+pub mod verdict;
+pub mod what_if;
+
+use std::panic::Location;
+
+use crate::check::{Account, CheckResult, Checks, Counts, CustomCheck, IdleTime, Status, Watched};
+use crate::event::Event;
+use crate::marks::Mark;
+use crate::scenario::{Expectation, Scenario};
+use crate::sim::host::{self, RunOptions, RunSummary};
+use crate::trace::Trace;
+use verdict::{RunEvidence, ServiceCode, Verdict};
+
+#[allow(deprecated, reason = "the deprecated names are still exported")]
+pub use crate::compat::trial::*;
+pub use options::Trial;
+
+/// The result of running a scenario with one seed.
+#[derive(Debug)]
+pub struct Outcome {
+    pub seed: u64,
+    /// Statistics about the run, and the faults that were injected.
+    pub summary: RunSummary,
+    /// A hash of all events in the run.
+    pub hash: u64,
+    /// The results of the built-in checks in the order of [`CLAIMS`](crate::check::CLAIMS), followed by the result of the custom
+    /// check, if any.
+    pub checks: Vec<CheckResult>,
+    pub counts: Counts,
+    /// The number of acknowledged records affected by the run's first data loss.
+    pub lost_records: u64,
+    /// The number of duplicate records in the logs, excluding records that an application itself sent more than once.
+    pub stored_again: u64,
+    /// The time that partitions spent without a consumer, for each consumer group.
+    pub idle_times: Vec<IdleTime>,
+    /// The client summary, if it was enabled with [`Trial::with_client_summary`].
+    pub account: Option<Account>,
+    /// The recorded events, unless recording was disabled with [`Trial::keep_trace`].
+    pub trace: Option<Trace>,
+    /// The scenario, if the trace was kept and the scenario alone reproduces the run. [`Outcome::explain`] reruns this scenario
+    /// with other settings.
+    pub scenario: Option<Box<Scenario>>,
+    /// Whether the run passed and why, and what it did not test.
+    pub verdict: Verdict,
+    /// Whether the run met its expectation, or `None` if no expectation applies. See [`Verdict::met`].
+    pub met: Option<bool>,
+    /// The coverage points that the run reached. Coverage is collected only for runs that are part of a [`batch`].
+    pub marks: Vec<&'static Mark>,
+    /// One message for each counter that does not meet the expectation.
+    pub miscounts: Vec<String>,
+    /// The verdict's warnings, followed by one warning for each failure that is not binding.
+    pub warnings: Vec<String>,
+}
+
+impl Outcome {
+    /// Returns the result of a check such as `acks-all-durable`, or `None` if no check has that name.
+    /// [`CLAIMS`](crate::check::CLAIMS) lists the built-in checks.
+    #[must_use]
+    pub fn check(&self, name: &str) -> Option<&CheckResult> {
+        self.checks.iter().find(|check| check.name == name)
+    }
+
+    /// Returns all events in order. The slice is empty if recording was disabled with [`Trial::keep_trace`].
+    #[must_use]
+    pub fn events(&self) -> &[Event] {
+        self.trace.as_ref().map_or(&[], |trace| &trace.events)
+    }
+
+    /// Runs a custom check on the recorded events.
+    ///
+    /// The `check` closure receives every event in order and can keep state in captured variables. The first error that the closure
+    /// returns becomes the violation. If recording was disabled with [`Trial::keep_trace`], the status is [`Status::NotExercised`].
+    ///
+    /// ```
+    /// use tribunal::{Duration, Fact, Scenario, Status, WorldFact};
+    ///
+    /// let scenario = Scenario::builder("calm").duration(Duration::from_secs(1)).build()?;
+    /// let outcome = tribunal::run(&scenario, 1);
+    /// let result = outcome.check_events("no-crash", |event| match &event.fact {
+    ///     Fact::World(WorldFact::ProcessCrashed { .. }) => Err("a process crashed".to_owned()),
+    ///     _ => Ok(()),
+    /// });
+    /// assert_eq!(result.status, Status::Ok);
+    /// # Ok::<(), tribunal::ScenarioError>(())
+    /// ```
+    #[must_use]
+    pub fn check_events(&self, name: &'static str, mut check: impl FnMut(&Event) -> Result<(), String>) -> CheckResult {
+        let events = self.events();
+        let violation = events.iter().find_map(|event| check(event).err().map(|detail| (event.step, detail)));
+        match violation {
+            Some((step, detail)) => CheckResult::new(name, Status::Violated, detail).with_step(step),
+            None if events.is_empty() => CheckResult::new(name, Status::NotExercised, "no events were recorded"),
+            None => CheckResult::new(name, Status::Ok, format!("events: {}", events.len())),
+        }
+    }
+}
+
+/// Runs a scenario with one seed, records the events and evaluates all checks. The same scenario and seed produce the same outcome
+/// on every machine.
+#[must_use]
+pub fn run(scenario: &Scenario, seed: u64) -> Outcome {
+    Trial::of(scenario).run(seed)
+}
+
+/// Runs a scenario, passes every event to `record` and evaluates the checks. The caller fills in the outcome's hash and trace, so
+/// that batch runs can avoid computing them.
+fn judged(
+    scenario: &Scenario,
+    run: &RunOptions,
+    own: Option<&mut dyn CustomCheck>,
+    record: &mut dyn FnMut(&Event, &'static Location<'static>),
+) -> Outcome {
+    let drawn = scenario.drawn(run.seed);
+    let mut checks = Checks::new(drawn.promises());
+    checks.keep_account();
+    let mut own = own.map(Watched::new);
+    let mut observe = |event: &Event, source: &'static Location<'static>| {
+        record(event, source);
+        match &mut own {
+            Some(own) => own.observe(event, &mut checks),
+            None => checks.observe(event),
+        }
+    };
+    let summary = host::run(scenario, run, &mut observe);
+    let (own, account) = (own.map(|own| own.finish(&checks)), checks.account().unwrap_or_default());
+    Outcome::of_checks(&drawn, (run.seed, summary), (checks, own, account), ServiceCode::Provided(&[]))
+}
+
+impl Outcome {
+    /// Finishes the checks of a run and evaluates its verdict. The outcome has neither a hash nor a trace.
+    #[doc(hidden)]
+    pub fn of_checks(
+        scenario: &Scenario,
+        (seed, summary): (u64, RunSummary),
+        (checks, own, account): (Checks, Option<CheckResult>, Account),
+        services: ServiceCode<'_>,
+    ) -> Self {
+        let (counts, idle_times, names) = (*checks.counts(), checks.idle_times(), checks.names().clone());
+        let (lost_records, stored_again) = (checks.lost_records(), checks.stored_again());
+        let mut checks = checks.finish();
+        checks.extend(own);
+        let evidence = RunEvidence {
+            scenario,
+            checks: &checks,
+            counts: &counts,
+            account: &account,
+            names: &names,
+            summary: Some(&summary),
+            services,
+        };
+        let verdict = Verdict::of_run(&evidence);
+        let outcome = Self {
+            seed,
+            summary,
+            hash: 0,
+            checks,
+            counts,
+            lost_records,
+            stored_again,
+            idle_times,
+            account: Some(account),
+            trace: None,
+            scenario: None,
+            verdict: Verdict::default(),
+            met: None,
+            marks: Vec::new(),
+            miscounts: miscounts(scenario, &counts),
+            warnings: Vec::new(),
+        };
+        outcome.with_verdict(verdict)
+    }
+
+    /// Sets the verdict and the fields that repeat parts of it.
+    #[doc(hidden)]
+    pub fn with_verdict(self, verdict: Verdict) -> Self {
+        let not_binding = verdict.failures.iter().filter(|failure| !failure.is_binding);
+        let not_binding = not_binding.map(|failure| {
+            format!(
+                "{}, but the scenario declares no expected result, so this counts as a failure only with --strict",
+                failure.summary
+            )
+        });
+        Self { met: verdict.met(), warnings: verdict.warnings.iter().cloned().chain(not_binding).collect(), verdict, ..self }
+    }
+}
+
+/// Returns whether the check results and counters meet the scenario's expectation, or `None` if the scenario has no expectation for
+/// its current settings. This function compares only the checks and counters. Use [`Verdict::of_run`] to apply all rules.
+#[must_use]
+pub fn judge(scenario: &Scenario, checks: &[CheckResult], counts: &Counts) -> Option<bool> {
+    scenario.expectation().map(|expectation| is_met(expectation, checks) && miscounts(scenario, counts).is_empty())
+}
+
+/// Returns a message such as `elections is 3, expected <= 2` for each counter that does not meet the expectation.
+#[must_use]
+pub fn miscounts(scenario: &Scenario, counts: &Counts) -> Vec<String> {
+    verdict::unmet_counts(scenario, counts).map(|(_, detail)| detail).collect()
+}
+
+/// Returns the violations that the scenario does not expect. `tribunal explore` counts any run with such a violation as failed.
+pub fn failures<'a>(scenario: &Scenario, checks: &'a [CheckResult]) -> impl Iterator<Item = &'a CheckResult> {
+    let named = scenario.expectation().map(Expectation::named).unwrap_or_default();
+    checks.iter().filter(move |check| check.decides && is_violated(check) && !named.contains(check.name))
+}
+
+/// Returns whether every expected violation occurred and no unexpected violation affects the verdict.
+fn is_met(expectation: &Expectation, checks: &[CheckResult]) -> bool {
+    let shown = |name: &String| checks.iter().any(|check| check.name == name && is_violated(check));
+    let named = expectation.named();
+    let holds = |check: &CheckResult| !check.decides || !is_violated(check) || named.contains(check.name);
+    expectation.violated.iter().all(shown) && checks.iter().all(holds)
+}
+
+fn is_violated(check: &CheckResult) -> bool {
+    check.status == Status::Violated
+}

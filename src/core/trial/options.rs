@@ -1,0 +1,191 @@
+//! The [`Trial`] builder, which configures how a scenario is run.
+
+use std::collections::BTreeSet;
+use std::ops::{ControlFlow, Range};
+
+use super::batch::Batch;
+use super::explore::{Plan, Shard, explore};
+use super::{Outcome, judged};
+use crate::check::CustomCheck;
+use crate::marks::Marks;
+use crate::scenario::Scenario;
+use crate::sim::host::{HostKind, RunOptions};
+use crate::trace::Recorder;
+
+/// A factory that creates a custom check for each run.
+type NewCheck<'a> = Box<dyn Fn() -> Box<dyn CustomCheck + 'a> + Sync + 'a>;
+
+/// A builder for running a scenario with options. With the default options, a trial behaves like [`run`](super::run) and
+/// [`run_seeds`](super::batch::run_seeds).
+///
+/// ```
+/// use tribunal::{Duration, Scenario, Trial};
+///
+/// let scenario = Scenario::builder("calm").duration(Duration::from_secs(1)).build()?;
+/// let outcome = Trial::of(&scenario).keep_trace(false).with_client_summary().run(7);
+/// assert!(outcome.trace.is_none() && outcome.account.is_some());
+/// assert_eq!(outcome.hash, tribunal::run(&scenario, 7).hash);
+/// # Ok::<(), tribunal::ScenarioError>(())
+/// ```
+#[must_use]
+pub struct Trial<'a> {
+    scenario: &'a Scenario,
+    host: HostKind,
+    keeps_trace: bool,
+    keeps_account: bool,
+    is_condensed: bool,
+    new_check: Option<NewCheck<'a>>,
+}
+
+impl<'a> Trial<'a> {
+    pub fn of(scenario: &'a Scenario) -> Self {
+        Self { scenario, host: HostKind::Plain, keeps_trace: true, keeps_account: false, is_condensed: false, new_check: None }
+    }
+
+    /// Selects the host that executes the run. All hosts produce the same events. The default is [`HostKind::Plain`].
+    pub fn host(self, host: HostKind) -> Self {
+        Self { host, ..self }
+    }
+
+    /// Sets whether [`Trial::run`] records the events in its outcome. The default is `true`. Batch runs never record events.
+    pub fn keep_trace(self, keeps_trace: bool) -> Self {
+        Self { keeps_trace, ..self }
+    }
+
+    /// Adds a [client summary](crate::check::Account) to the outcome.
+    pub fn with_client_summary(self) -> Self {
+        Self { keeps_account: true, ..self }
+    }
+
+    /// The former name of [`Trial::with_client_summary`].
+    #[doc(hidden)]
+    pub fn with_account(self) -> Self {
+        self.with_client_summary()
+    }
+
+    /// Sets whether a batch keeps only the worst of the runs that did not fail (see [`Batch::condense`]), so that the memory of a
+    /// search does not grow with its seeds. The default is `false`.
+    pub fn condensed(self, is_condensed: bool) -> Self {
+        Self { is_condensed, ..self }
+    }
+
+    /// Adds a custom check. `new_check` creates a fresh instance of the check for each run.
+    ///
+    /// The check observes the run as it happens and can see which records are committed. The check's result is the last entry in
+    /// [`Outcome::checks`].
+    ///
+    /// ```
+    /// use tribunal::{ClientFact, CustomCheck, Duration, Event, Fact, RunState, Scenario, Trial};
+    ///
+    /// /// Checks that consumers read only committed records, which survive a failover.
+    /// #[derive(Default)]
+    /// struct ReadsAreSafe {
+    ///     reads: u64,
+    /// }
+    ///
+    /// impl CustomCheck for ReadsAreSafe {
+    ///     fn name(&self) -> &'static str {
+    ///         "reads-are-safe"
+    ///     }
+    ///
+    ///     fn after(&mut self, event: &Event, state: RunState<'_>) -> Result<(), String> {
+    ///         let Fact::Client(ClientFact::PollReturned { poll }) = &event.fact else { return Ok(()) };
+    ///         self.reads += 1;
+    ///         let end = state.committed_end(poll.partition);
+    ///         if poll.position <= end { Ok(()) } else { Err(format!("a consumer read past the committed end offset {end}")) }
+    ///     }
+    ///
+    ///     fn cases(&self) -> u64 {
+    ///         self.reads
+    ///     }
+    /// }
+    ///
+    /// let scenario = Scenario::builder("orders")
+    ///     .duration(Duration::from_secs(5))
+    ///     .topic("orders", |topic| topic.replication_factor(3))
+    ///     .producer("p1", "orders", |producer| producer.records_per_second(50))
+    ///     .consumer("c1", |consumer| consumer.group("billing").subscribe(["orders"]).config("auto.offset.reset", "earliest"))
+    ///     .fault(|fault| fault.at(Duration::from_secs(2)).crash("leader(orders-0)").restart_after(Duration::from_secs(1)))
+    ///     .build()?;
+    /// let batch = Trial::of(&scenario).with_check(ReadsAreSafe::default).run_seeds(0..20);
+    /// assert_eq!(batch.failures, []);
+    /// # Ok::<(), tribunal::ScenarioError>(())
+    /// ```
+    ///
+    /// A batch also fails if none of its runs exercises the custom check, because the check has then tested nothing.
+    pub fn with_check<C: CustomCheck + 'a>(self, new_check: impl Fn() -> C + Sync + 'a) -> Self {
+        Self { new_check: Some(Box::new(move || Box::new(new_check()))), ..self }
+    }
+
+    /// Runs the scenario with one seed and evaluates the checks.
+    #[must_use]
+    pub fn run(&self, seed: u64) -> Outcome {
+        let mut own = self.new_check.as_ref().map(|new_check| new_check());
+        self.run_checked(seed, own.as_deref_mut().map(|own| own as &mut dyn CustomCheck))
+    }
+
+    /// Like [`Trial::run`], but uses a custom check instance that the caller provides.
+    #[doc(hidden)]
+    pub fn run_checked(&self, seed: u64, own: Option<&mut dyn CustomCheck>) -> Outcome {
+        let mut recorder = Recorder::new(self.keeps_trace);
+        let outcome = judged(self.scenario, &self.options(seed), own, &mut |event, source| recorder.observe(event, source));
+        Outcome {
+            hash: recorder.hash(),
+            account: outcome.account.filter(|_| self.keeps_account),
+            trace: self.keeps_trace.then(|| recorder.into_trace()),
+            scenario: self.keeps_trace.then(|| Box::new(self.scenario.clone())),
+            ..outcome
+        }
+    }
+
+    /// Runs the scenario with every seed in `seeds`, using all cores, and returns the combined results.
+    #[must_use]
+    pub fn run_seeds(&self, seeds: Range<u64>) -> Batch {
+        self.run_plan(&Plan::of(seeds), &BTreeSet::new(), &mut |_, _| ControlFlow::Continue(()))
+    }
+
+    /// Runs every seed in `plan` that is not already in `done`.
+    ///
+    /// After each run, `after_each` receives the combined results so far and the results of that run alone. The callback can stop
+    /// the search by returning `ControlFlow::Break`.
+    pub fn run_plan(
+        &self,
+        plan: &Plan,
+        done: &BTreeSet<u64>,
+        after_each: &mut dyn FnMut(&Batch, &Batch) -> ControlFlow<()>,
+    ) -> Batch {
+        let mut batch = Batch::default();
+        let one = |seed| (!done.contains(&seed)).then(|| self.run_one_of_many(seed));
+        explore(plan, one, |_, outcome| {
+            let Some(outcome) = outcome else { return ControlFlow::Continue(()) };
+            let last = Batch::of(&outcome);
+            batch.add(&last);
+            if self.is_condensed {
+                batch.condense();
+            }
+            after_each(&batch, &last)
+        });
+        // Other shards and earlier runs of a resumed search may have exercised what these runs did not.
+        let untested = batch.take_untested();
+        if untested.failed > 0 && done.is_empty() && plan.shard == Shard::WHOLE {
+            batch.add(&untested);
+            let _ = after_each(&batch, &untested);
+        }
+        batch.sort();
+        batch
+    }
+
+    /// Runs one seed of a batch with a client summary and coverage tracking. Batches do not use the event hash, so it is not
+    /// computed.
+    fn run_one_of_many(&self, seed: u64) -> Outcome {
+        let mut own = self.new_check.as_ref().map(|new_check| new_check());
+        let own = own.as_deref_mut().map(|own| own as &mut dyn CustomCheck);
+        let mut marks = Marks::default();
+        let outcome = judged(self.scenario, &self.options(seed), own, &mut |event, _| marks.observe(event));
+        Outcome { marks: marks.reached().collect(), ..outcome }
+    }
+
+    fn options(&self, seed: u64) -> RunOptions {
+        RunOptions { host: self.host, ..RunOptions::of(seed) }
+    }
+}

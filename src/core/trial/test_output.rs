@@ -1,0 +1,42 @@
+//! Names the files in which failed tests save their scenarios and traces.
+
+use std::panic::Location;
+use std::path::{Path, PathBuf};
+
+use crate::ids::Step;
+
+/// The maximum length of each part of a file name.
+const PART_MAX: usize = 100;
+
+/// Returns the path of a file that belongs to the calling test, or `None` if its directory cannot be created. The directory is
+/// inside cargo's target directory, so `cargo clean` removes the files.
+///
+/// The name consists of the caller's source file, the test and `name`. Different tests therefore never share a file, and running
+/// the same test again overwrites its files.
+#[doc(hidden)]
+pub fn file(caller: &Location<'_>, name: &str, extension: &str) -> Option<PathBuf> {
+    let program = std::env::current_exe().unwrap_or_default();
+    let target = program.ancestors().find(|folder| folder.join("CACHEDIR.TAG").exists());
+    let folder = target.map_or_else(std::env::temp_dir, Into::into).join("tribunal");
+    std::fs::create_dir_all(&folder).ok()?;
+    let source = Path::new(caller.file()).file_stem().unwrap_or_default().to_string_lossy();
+    // The test harness names each thread after its test. The line alone is ambiguous if several tests call the same function.
+    let thread = std::thread::current();
+    let test = thread.name().filter(|name| *name != "main").map(|name| format!("-{name}")).unwrap_or_default();
+    let test = format!("{source}-{}{test}", caller.line());
+    Some(folder.join(format!("{}-{}.{extension}", portable(&test), portable(name))))
+}
+
+/// Replaces the characters that are not safe in a file name. If the text is too long, its end is kept.
+fn portable(text: &str) -> String {
+    let letters = text.chars().skip(text.chars().count().saturating_sub(PART_MAX));
+    letters.map(|letter| if letter.is_ascii_alphanumeric() || letter == '_' { letter } else { '-' }).collect()
+}
+
+/// Returns the command that opens a file in the terminal UI, at `step` if it is given.
+#[doc(hidden)]
+pub fn watch_command(file: &Path, step: Option<Step>) -> String {
+    let (file, at) = (file.display().to_string(), step.map(|step| format!(" --at {}", step.0)).unwrap_or_default());
+    let is_plain = file.chars().all(|letter| letter.is_alphanumeric() || "/\\:._-+@".contains(letter));
+    if is_plain { format!("tribunal watch {file}{at}") } else { format!("tribunal watch '{}'{at}", file.replace('\'', "'\\''")) }
+}

@@ -1,0 +1,48 @@
+//! The trace of a run. The checks, the terminal UI, `explain`, the golden tests and the book all read the trace and never inspect a
+//! broker's state.
+//!
+//! * [`recorder`] hashes every event as it occurs and optionally retains the events.
+//! * [`trace`](mod@trace) holds a recorded run in memory, and [`file`](mod@file) stores it on disk in the format that [`sealed`]
+//!   defines.
+//! * [`narration`] turns events into English.
+//! * [`view`] reconstructs the state of the cluster at one step, and [`course`] provides that state for any step.
+//! * [`cause`] finds an event's causes, [`find`] finds the next event of a given kind, and [`diff`] finds the first difference
+//!   between two runs.
+//! * [`metrics`] computes Kafka's metrics over the whole run, and [`dashboard`] computes them at one step.
+//! * [`stream`] writes a trace while the run is still in progress.
+//! * [`fold`] decides which events are shown and which are collapsed into summary lines.
+//!
+//! Invariant: nothing in this module affects a run, and the same events always produce the same hash, texts and views.
+
+pub mod cause;
+pub mod course;
+pub mod dashboard;
+pub mod diff;
+pub mod file;
+pub mod find;
+pub mod fold;
+#[doc(hidden)]
+pub mod groups;
+pub mod metrics;
+pub mod narration;
+pub mod recorder;
+mod refusals;
+pub mod sealed;
+pub mod stream;
+#[allow(clippy::module_inception, reason = "the module is named after the `Trace` type that it defines")]
+pub mod trace;
+mod trouble;
+pub mod view;
+
+pub use file::TraceError;
+pub use narration::{life, line, story};
+pub use recorder::Recorder;
+pub use trace::{Source, Trace};
+pub use tribunal_model::event::{Keys, Names, keys, names};
+pub use view::View;
+
+/// The version of the trace format, which is stored in the `RunStarted` event and in the file header.
+pub const FORMAT: u32 = 1;
+
+/// The version of this program, which is recorded in trace files.
+pub const PROGRAM: &str = env!("CARGO_PKG_VERSION");

@@ -1,0 +1,333 @@
+//! The short timeline that `tribunal run` prints: the few events that explain a run, in plain sentences.
+//!
+//! If the run lost a record, the timeline follows that record and shows the faults that preceded the loss. Otherwise the timeline
+//! shows faults, elections, truncations and violations, and summarizes the events between them.
+
+use tribunal_model::event::{
+    ApiKey, ClientFact, DiskFault, Event, EventText, Fact, FaultFact, LogFact, Mark, Names, NetworkFact, ReplicaFact,
+    TruncationReason, WorldFact, event_at, is_internal,
+};
+use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
+use tribunal_model::sorted::SortedSet;
+use tribunal_model::time::Instant;
+
+use super::{counted, listed};
+use crate::fold::{self, Part};
+use crate::view::{PartitionView, View};
+
+/// The target number of lines for the timeline of a run in which no record was lost.
+const LINES: usize = 14;
+/// The maximum number of faults, elections and truncations that are always shown. A chaos scenario has hundreds of these events.
+const KEY_EVENTS_MAX: usize = 10;
+/// The maximum number of faults in the timeline of a lost record.
+const FAULTS_MAX: usize = 6;
+/// The maximum number of distinct write errors that are always shown.
+const ERRORS_MAX: usize = 3;
+
+/// One line of a timeline.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TimelineLine {
+    pub at: Instant,
+    /// The subject of the sentence: a process, `network` or `fault`. For a summary line, this field is empty.
+    pub subject: String,
+    pub text: String,
+    /// The kind of event, or `None` for a summary of several events.
+    pub mark: Option<Mark>,
+}
+
+/// The record that a timeline follows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FollowedRecord {
+    pub partition: TopicPartition,
+    pub offset: Offset,
+    pub digest: Digest,
+    /// The key steps in the record's history, in order. At these steps, the record is sent, acknowledged, found to be missing on a
+    /// new leader, and removed from a replica.
+    pub steps: Vec<Step>,
+}
+
+/// Returns the timeline of a whole run. The steps in `violations` are always shown.
+#[must_use]
+pub fn of_run(events: &[Event], names: &Names, violations: &[Step]) -> Vec<TimelineLine> {
+    let opening = fold::opening(events).unwrap_or_default();
+    let is_user_partition = |partition: &TopicPartition| !is_internal(&names.topic(partition.topic));
+    let is_key_event = |event: &&Event| match &event.fact {
+        Fact::Fault(FaultFact::FaultStruck { .. }) => true,
+        Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, .. }) => {
+            *epoch > LeaderEpoch(0) && is_user_partition(partition) && event.step > opening
+        }
+        Fact::Log(LogFact::LogTruncated { partition, .. }) => is_user_partition(partition),
+        _ => false,
+    };
+    let mut pinned: Vec<Step> = events.iter().filter(is_key_event).map(|event| shown_as(events, event).step).collect();
+    if pinned.len() > KEY_EVENTS_MAX {
+        pinned.drain(KEY_EVENTS_MAX / 2..pinned.len() - KEY_EVENTS_MAX / 2);
+    }
+    pinned.extend(violations);
+    pinned.extend(first_write_errors(events));
+    pinned.extend(silent_causes(events));
+    let mut parts = fold::fold(events, names, &pinned, LINES);
+    if parts.len() > 2 * LINES {
+        // The timeline would still be too long, so show only the events that must always appear.
+        parts = pinned.iter().copied().collect::<SortedSet<_>>().into_iter().map(Part::Shown).collect();
+    }
+    Narrator::new(events, names, None).lines(&parts)
+}
+
+/// For each error code, returns the first step at which a write was rejected or a send failed with that error. Write errors explain
+/// most outages that cause no data loss.
+fn first_write_errors(events: &[Event]) -> impl Iterator<Item = Step> {
+    let mut seen = SortedSet::new();
+    let is_first = move |event: &&Event| match &event.fact {
+        Fact::Replica(ReplicaFact::RequestRefused { api: ApiKey::Produce, code, .. })
+        | Fact::Client(ClientFact::SendFailed { code, .. } | ClientFact::SendUnknown { code, .. }) => seen.insert(*code),
+        _ => false,
+    };
+    events.iter().filter(is_first).map(|event| event.step).take(ERRORS_MAX)
+}
+
+/// Returns the first events that explain an outage but appear in no error response.
+fn silent_causes(events: &[Event]) -> impl Iterator<Item = Step> {
+    let is_cause = |event: &&Event| {
+        matches!(
+            event.fact,
+            Fact::Network(NetworkFact::ClientThrottled { is_repeated: false, .. } | NetworkFact::ConnectionForgotten { .. })
+                | Fact::World(WorldFact::ReleaseInstalled { .. } | WorldFact::DiskFaulted { fault: DiskFault::Full, .. })
+        )
+    };
+    events.iter().filter(is_cause).map(|event| event.step).take(ERRORS_MAX)
+}
+
+/// Returns the timeline of one lost record.
+#[must_use]
+pub fn of_record(events: &[Event], names: &Names, record: &FollowedRecord) -> Vec<TimelineLine> {
+    let last = record.steps.last().copied().unwrap_or_default();
+    let earlier = || events.iter().take_while(|event| event.step <= last);
+    let faults = earlier().filter(|event| matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. })));
+    let faults: Vec<Step> = faults.map(|event| shown_as(events, event).step).collect();
+    let mut steps: SortedSet<Step> = faults.iter().rev().take(FAULTS_MAX).chain(&record.steps).copied().collect();
+    // If the timeline shows a process crashing, it must also show the restart before any later action of that process.
+    let mut stopped = SortedSet::new();
+    for event in earlier() {
+        match &event.fact {
+            Fact::World(fact) if fact.is_end_of_process() && steps.contains(&event.step) => {
+                stopped.insert(event.process);
+            }
+            Fact::World(WorldFact::ProcessStarted { .. }) if stopped.remove(&event.process) => {
+                steps.insert(event.step);
+            }
+            _ => {}
+        }
+    }
+    let parts: Vec<Part> = steps.into_iter().map(Part::Shown).collect();
+    let mut lines = Narrator::new(events, names, Some(record)).lines(&parts);
+    let omitted = faults.len().saturating_sub(FAULTS_MAX);
+    if let Some(first) = faults.first().and_then(|step| event_at(events, *step)).filter(|_| omitted > 0) {
+        let summary = TimelineLine { at: first.at, subject: String::new(), text: counted(omitted, "earlier fault"), mark: None };
+        lines.insert(lines.partition_point(|line| line.at < first.at), summary);
+    }
+    lines
+}
+
+/// Returns the events that are caused directly by the start or end of a fault and occur at the same instant.
+fn effects<'e>(events: &'e [Event], fault: &'e Event) -> impl Iterator<Item = &'e Event> {
+    let later = events.get(events.partition_point(|event| event.step <= fault.step)..).unwrap_or_default();
+    later.iter().take_while(move |event| event.at == fault.at).filter(move |event| event.trail.cause == fault.step)
+}
+
+/// Returns the event that best represents a fault. For example, "b3 crashes" is clearer than the event that reports the start of
+/// the crash fault.
+fn shown_as<'e>(events: &'e [Event], event: &'e Event) -> &'e Event {
+    if !matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. } | FaultFact::FaultHealed { .. })) {
+        return event;
+    }
+    let is_visible = |effect: &&Event| match &effect.fact {
+        Fact::World(WorldFact::DiskLost { .. } | WorldFact::DiskReplaced { .. }) => false,
+        Fact::World(_) => true,
+        _ => false,
+    };
+    let mut visible = effects(events, event).filter(is_visible);
+    match (visible.next(), visible.next()) {
+        (Some(only), None) => only,
+        _ => event,
+    }
+}
+
+struct Narrator<'a> {
+    events: &'a [Event],
+    names: &'a Names,
+    record: Option<&'a FollowedRecord>,
+    /// The state of the cluster before the event that is being described.
+    view: View,
+    /// The number of events that `view` has applied.
+    applied: usize,
+    /// The step of the event shown on the previous line of the timeline.
+    previous: Option<Step>,
+}
+
+impl<'a> Narrator<'a> {
+    fn new(events: &'a [Event], names: &'a Names, record: Option<&'a FollowedRecord>) -> Self {
+        Self { events, names, record, view: View::new(), applied: 0, previous: None }
+    }
+
+    /// Builds the timeline's lines from `parts`, which must be in chronological order.
+    fn lines(mut self, parts: &[Part]) -> Vec<TimelineLine> {
+        let events = self.events;
+        let is_shown = |step| parts.contains(&Part::Shown(step));
+        let mut lines = Vec::new();
+        for part in parts {
+            match part {
+                Part::Shown(step) => {
+                    let Some(event) = event_at(events, *step) else { continue };
+                    let effect = shown_as(events, event).step;
+                    let is_redundant = matches!(event.fact, Fact::Fault(FaultFact::FaultDrawn { .. }));
+                    if !is_redundant && (effect == event.step || !is_shown(effect)) {
+                        lines.push(self.line(event));
+                    }
+                }
+                Part::Folded(folded) => {
+                    let at = event_at(events, folded.first).map_or(Instant::ZERO, |event| event.at);
+                    lines.push(TimelineLine { at, subject: String::new(), text: folded.text.clone(), mark: None });
+                }
+            }
+        }
+        lines
+    }
+
+    fn line(&mut self, event: &Event) -> TimelineLine {
+        while let Some(earlier) = self.events.get(self.applied).filter(|earlier| earlier.step < event.step) {
+            self.view.apply(earlier);
+            self.applied += 1;
+        }
+        let EventText { mark, words } = event.text(self.names, self.events);
+        let process = || self.names.process(event.process).into_owned();
+        let (subject, text) = match &event.fact {
+            Fact::Fault(FaultFact::FaultStruck { fault, .. }) => match self.network_partition(event) {
+                Some(text) => ("network".to_owned(), text),
+                None => ("fault".to_owned(), self.names.fault_in_short(*fault)),
+            },
+            Fact::Fault(FaultFact::FaultHealed { fault, .. }) => match self.network_partition(event) {
+                Some(text) => ("network".to_owned(), text),
+                None => ("fault".to_owned(), format!("ends: {}", self.names.fault_in_short(*fault))),
+            },
+            _ => self.about_record(event).unwrap_or_else(|| (process(), self.about_replica(event).unwrap_or(words))),
+        };
+        self.previous = Some(event.step);
+        TimelineLine { at: event.at, subject, text, mark: Some(mark) }
+    }
+
+    /// Describes the links that a fault cuts or restores. Returns `None` if the fault is not a network partition.
+    fn network_partition(&self, fault: &Event) -> Option<String> {
+        let link = |event: &Event| match event.fact {
+            Fact::Fault(FaultFact::LinkCut { from, to, .. } | FaultFact::LinkHealed { from, to, .. }) => Some((from, to)),
+            _ => None,
+        };
+        let links: Vec<(ProcessId, ProcessId)> = effects(self.events, fault).filter_map(link).collect();
+        let (first, second) = *links.first()?;
+        let senders_to = |target| links.iter().filter(|(_, to)| *to == target).map(|(from, _)| *from).collect::<SortedSet<_>>();
+        let receivers_of = |source| links.iter().filter(|(from, _)| *from == source).map(|(_, to)| *to).collect::<SortedSet<_>>();
+        let (one, other) = (senders_to(second), receivers_of(first));
+        let is_two_way = links.contains(&(second, first));
+        let (one, other) = if is_two_way && one.len() > other.len() { (other, one) } else { (one, other) };
+        let (left, right) = (self.processes(&one), self.processes(&other));
+        if matches!(fault.fact, Fact::Fault(FaultFact::FaultHealed { .. })) {
+            return Some(format!("{left} can reach {right} again"));
+        }
+        if !is_two_way {
+            return Some(format!("messages from {left} no longer reach {right}"));
+        }
+        Some(match one.len() {
+            1 if self.leads(&one, &other) => {
+                format!("leader {left} is partitioned from its {} {right}", if other.len() == 1 { "follower" } else { "followers" })
+            }
+            1 => format!("{left} is partitioned from {right}"),
+            _ => format!("{left} are partitioned from {right}"),
+        })
+    }
+
+    /// Returns whether the process in `leader` is the leader of a non-internal partition that has a replica on every process in
+    /// `followers`. If the timeline tracks a record, only that record's partition is considered.
+    fn leads(&self, leader: &SortedSet<ProcessId>, followers: &SortedSet<ProcessId>) -> bool {
+        let is_relevant = |partition: &&PartitionView| match self.record {
+            Some(record) => record.partition == partition.partition,
+            None => !is_internal(&self.names.topic(partition.partition.topic)),
+        };
+        self.view.partitions().filter(is_relevant).any(|partition| {
+            let is_replica = |process: &ProcessId| matches!(process, ProcessId::Broker(id) if partition.replica(*id).is_some());
+            partition.leader_id().is_some_and(|id| leader.contains(&ProcessId::Broker(id))) && followers.iter().all(is_replica)
+        })
+    }
+
+    fn processes(&self, processes: &SortedSet<ProcessId>) -> String {
+        listed(&processes.iter().map(|process| self.names.process(*process)).collect::<Vec<_>>())
+    }
+
+    /// Describes an event that affects the record being tracked. Returns the subject and the rest of the sentence.
+    fn about_record(&self, event: &Event) -> Option<(String, String)> {
+        let record = self.record.filter(|record| record.steps.contains(&event.step))?;
+        let (process, offset) = (self.names.process(event.process).into_owned(), record.offset);
+        Some(match &event.fact {
+            Fact::Client(ClientFact::SendAcknowledged { by: Some(leader), .. }) => {
+                let leader_name = self.names.process(ProcessId::Broker(*leader)).into_owned();
+                let previous =
+                    self.previous.filter(|step| record.steps.contains(step)).and_then(|step| event_at(self.events, step));
+                let is_after_send =
+                    previous.is_some_and(|event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. })));
+                let it = if is_after_send { "it" } else { "the record" };
+                (leader_name, format!("acknowledges {it} at offset {offset}; {}", self.replication(record, *leader)))
+            }
+            Fact::Replica(ReplicaFact::BecameLeader { end, .. }) if *end <= offset => {
+                (process, format!("becomes leader; its log ends before offset {offset}"))
+            }
+            Fact::Replica(ReplicaFact::BecameLeader { .. }) => {
+                (process, format!("becomes leader; its log has a different record at offset {offset}"))
+            }
+            Fact::Log(LogFact::LogTruncated { from, to, why, .. }) => (process, truncation(*to, *from, "", *why)),
+            Fact::Log(LogFact::LogRecovered { .. } | LogFact::LogCreated { .. }) => {
+                (process, format!("recovers its log from disk; the record at offset {offset} is missing"))
+            }
+            _ => return None,
+        })
+    }
+
+    /// Names the followers that have the record.
+    fn replication(&self, record: &FollowedRecord, leader: BrokerId) -> String {
+        let Some(partition) = self.view.partition(record.partition).filter(|partition| partition.replicas.len() > 1) else {
+            return "the partition has no other replica".to_owned();
+        };
+        let holders = partition.holders(record.offset, record.digest).filter(|replica| replica.broker != leader);
+        let followers: SortedSet<ProcessId> = holders.map(|replica| ProcessId::Broker(replica.broker)).collect();
+        match followers.len() {
+            0 => "no follower has it yet".to_owned(),
+            1 => format!("{} has it too", self.processes(&followers)),
+            _ => format!("{} have it too", self.processes(&followers)),
+        }
+    }
+
+    /// Describes elections, truncations and restarts. Unlike the full event text, the description omits epochs and high watermarks.
+    fn about_replica(&self, event: &Event) -> Option<String> {
+        Some(match &event.fact {
+            Fact::Replica(ReplicaFact::BecameLeader { partition, .. }) => {
+                format!("becomes leader of {}", self.names.partition(*partition))
+            }
+            Fact::Log(LogFact::LogTruncated { partition, from, to, why }) if to < from => {
+                truncation(*to, *from, &format!(" of {}", self.names.partition(*partition)), *why)
+            }
+            Fact::World(WorldFact::ProcessStarted { incarnation }) if incarnation.0 > 1 => "restarts".to_owned(),
+            _ => return None,
+        })
+    }
+}
+
+/// Describes the removal of the offsets from `first` to `end`, excluding `end`.
+fn truncation(first: Offset, end: Offset, partition: &str, why: TruncationReason) -> String {
+    let last = Offset(end.0.saturating_sub(1));
+    let offsets = if first >= last { format!("offset {first}") } else { format!("offsets {first} to {last}") };
+    let reason = match why {
+        TruncationReason::DivergingEpoch => "to match the new leader",
+        TruncationReason::HighWatermark => "to return to its high watermark",
+        TruncationReason::BehindLogStart => "because the leader's log starts later",
+    };
+    format!("truncates {offsets}{partition} {reason}")
+}
