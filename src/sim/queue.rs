@@ -14,7 +14,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::sync::Arc;
-use tribunal_model::sorted::SortedSet;
+use tribunal_model::sorted::{SortedSet, StableSort};
 
 use super::faults::FaultTask;
 use super::process::ProcessIndex;
@@ -239,7 +239,7 @@ impl EventQueue {
             taken.extend(is_taken.then(|| Arc::clone(&entry.what)));
             !is_taken
         });
-        taken.sort_unstable_by_key(|flight| flight.sequence);
+        taken.stable_sort_by_key(|flight| flight.sequence);
         taken
     }
 
@@ -321,7 +321,7 @@ impl EventQueue {
         if self.tied.count() > 1 {
             let mut undrawn = std::mem::take(&mut self.tied.undrawn);
             // The random choices must not depend on the order in which the timers were set.
-            undrawn.sort_unstable();
+            undrawn.stable_sort();
             for index in undrawn {
                 let process = self.names.get(index / TIMERS.len()).copied().unwrap_or(ProcessId::World);
                 let Some(tie) = self.ties.get_mut(index) else { continue };

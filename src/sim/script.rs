@@ -10,6 +10,7 @@ use bytes::Bytes;
 use tribunal_model::choice::{ChoiceKind, Choices, Odds, Subject};
 use tribunal_model::context::{Command, NewRecord};
 use tribunal_model::ids::ProcessId;
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::{Duration, Instant, Timestamp};
 use tribunal_scenario::Load;
 
@@ -51,7 +52,7 @@ impl ScriptPlan {
 
     pub(super) fn busy(name: String, mut commands: Vec<(Instant, Command)>, load: Option<Load>) -> Self {
         // The sort is stable, so commands scheduled for the same instant stay in file order.
-        commands.sort_by_key(|(at, _)| *at);
+        commands.stable_sort_by_key(|(at, _)| *at);
         let keys = (0..load.map_or(0, |load| load.keys)).map(|key| Bytes::from(format!("k{key}"))).collect();
         Self { start: Instant::ZERO, name, commands, load, keys }
     }

@@ -15,6 +15,7 @@ use tribunal_model::context::Command;
 use tribunal_model::event::{Purpose, RunFacts, VoterSetFacts};
 use tribunal_model::ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
 use tribunal_model::protocol::{ConfigChange, ConfigResource, CreateTopicsRequest, IncrementalAlterConfigsRequest};
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::{Duration, Instant};
 use tribunal_scenario::{Chaos, ClockSpec, DiskSpec, Functions, ReleaseInstaller, Scenario, run_text};
 
@@ -348,7 +349,7 @@ fn clients(scenario: &Scenario) -> Vec<ProcessSpec> {
     }));
     // Sort by ID, because `index_of` computes indexes from client IDs. A live session adds clients with higher IDs, so the existing
     // clients keep their indexes.
-    all.sort_by_key(|client| client.id);
+    all.stable_sort_by_key(|client| client.id);
     all
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::sorted::{SortedMap, StableSort};
 
 use super::View;
 use super::metrics::{IsrChange, IsrMeter, MinInsync, Value, gauges, request_name};
@@ -105,7 +105,7 @@ fn requests(events: &[Event], view: &View) -> Vec<Reading> {
     let mut readings = Vec::new();
     for request in ["Produce", "FetchConsumer"] {
         let mut times = times.remove(request).unwrap_or_default();
-        times.sort_unstable();
+        times.stable_sort();
         // Compute the rate over the whole time window, unless the scan stopped early after `WINDOW_EVENTS` events.
         let span = if past.len() < WINDOW_EVENTS { WINDOW } else { covered };
         let rate = (times.len() as u64).saturating_mul(Duration::from_secs(1).0) / span.0;

@@ -14,7 +14,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::sorted::{SortedMap, StableSort};
 
 use super::View;
 use super::view::{PartitionView, ProcessState, ProcessView, ReplicaView, Standing};
@@ -193,7 +193,7 @@ impl Meters {
         });
         let mut samples: Vec<Sample> = counts.collect();
         for ((process, request), mut times) in std::mem::take(&mut self.times) {
-            times.sort_unstable();
+            times.stable_sort();
             let metric = format!("kafka.network:type=RequestMetrics,name=TotalTimeMs,request={request}");
             for (attribute, index) in
                 [("50thPercentile", times.len() / 2), ("99thPercentile", times.len() * 99 / 100), ("Max", times.len() - 1)]

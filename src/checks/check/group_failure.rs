@@ -4,13 +4,12 @@
 //! the messages lead into replica fetches. A group that is stuck exchanges only heartbeats, and the joins, protocol conversions and
 //! coordinator changes that left it stuck are not connected to those heartbeats.
 
-use std::collections::BTreeSet;
-
 use super::CheckResult;
 use tribunal_model::event::{
     ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupId, OFFSETS_TOPIC, WorldFact, event_at, offsets_partition,
 };
 use tribunal_model::ids::{ProcessId, Step, TopicId, TopicPartition};
+use tribunal_model::sorted::SortedSet;
 use tribunal_trace::cause::why;
 use tribunal_trace::groups::is_replication;
 
@@ -105,11 +104,11 @@ fn is_repetition(last: &Event, next: &Event) -> bool {
 /// The processes and topics that a group depends on.
 #[derive(Default)]
 struct Parts {
-    consumers: BTreeSet<ProcessId>,
+    consumers: SortedSet<ProcessId>,
     coordinator: Option<ProcessId>,
     /// The partition of `__consumer_offsets` that stores the group.
     log: Option<TopicPartition>,
-    subscribed: BTreeSet<String>,
+    subscribed: SortedSet<String>,
     topics: Vec<(TopicId, String)>,
 }
 

@@ -1,7 +1,6 @@
 //! The cluster state before an event, limited to what the coverage points need. The state includes leaders, log lengths, stopped
 //! processes and open transactions.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tribunal_model::event::{
@@ -55,7 +54,7 @@ pub(super) struct Before {
     /// The committed offsets. The maps are nested so that a lookup does not have to clone the group ID.
     committed: SortedMap<GroupId, SortedMap<TopicPartition, Offset>>,
     /// The consumers that claim to own each partition.
-    owned: BTreeMap<(GroupId, TopicPartition), BTreeSet<ProcessId>>,
+    owned: SortedMap<(GroupId, TopicPartition), SortedSet<ProcessId>>,
     open: SortedMap<TopicPartition, SortedSet<ProducerId>>,
     deciding: SortedMap<ProducerId, TransactionState>,
 }

@@ -20,7 +20,7 @@
 //! instead of directory IDs.
 
 use std::sync::Arc;
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::sorted::{SortedMap, StableSort};
 
 use bytes::Bytes;
 
@@ -300,7 +300,7 @@ impl BrokerCore {
         let has_failed = self.logs.directories.iter().any(|directory| directory.has_failed);
         let failed = self.partitions.iter().filter(|replica| has_failed && replica.is_offline()).map(Partition::partition);
         let mut offline: Vec<_> = self.logs.without_log.keys().copied().chain(failed).collect();
-        offline.sort_unstable();
+        offline.stable_sort();
         offline
     }
 

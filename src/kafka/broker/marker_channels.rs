@@ -18,7 +18,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerId, CorrelationId, ProcessId};
 use tribunal_model::protocol::{Response, WriteTxnMarkersRequest};
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::sorted::{SortedMap, StableSort};
 use tribunal_model::time::{Duration, Instant, Trail};
 
 /// The simulated wake-up latency of the sender thread. Markers that are queued during this delay are sent in the same request.
@@ -61,7 +61,7 @@ impl MarkerChannels {
             let mut markers = std::mem::take(&mut channel.queued);
             // Sort by `__transaction_state` partition, because Kafka has one queue for each of those partitions. This sort order
             // determines which transaction marker comes last in the WriteTxnMarkers request.
-            markers.sort_by_key(|marker| marker.shard);
+            markers.stable_sort_by_key(|marker| marker.shard);
             channel.unsent.push_back((trail, markers));
         }
     }

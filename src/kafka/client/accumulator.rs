@@ -15,7 +15,7 @@
 //! This module does not model `flush()`, `close()` or compression.
 
 use std::collections::VecDeque;
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::sorted::{SortedMap, StableSort};
 
 use super::batch::{BatchKey, PartitionedRecord, ProducerBatch, record_size_bound};
 use super::queue_id::QueueId;
@@ -194,7 +194,7 @@ impl Accumulator {
     /// that have no sequence number yet stay at the end of the queue.
     pub(super) fn order_queue(&mut self, queue: QueueId, open: &[BatchKey]) {
         let index_of = |key: &BatchKey| open.iter().position(|open| open == key).unwrap_or(usize::MAX);
-        self.queue(queue).waiting.make_contiguous().sort_by_key(index_of);
+        self.queue(queue).waiting.make_contiguous().stable_sort_by_key(index_of);
     }
 
     /// Replaces an in-flight batch with the smaller batches that it was split into, preserving their order. Returns the keys of the

@@ -35,6 +35,7 @@ use tribunal_model::ids::{BrokerEpoch, BrokerId, Offset, TopicPartition};
 use tribunal_model::protocol::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest, BrokerRegistrationResponse,
 };
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Instant;
 
 impl Handler<BrokerRegistrationRequest> for Controller {
@@ -140,10 +141,10 @@ fn decide_offline_replicas(basis: &Basis<'_>, request: &BrokerHeartbeatRequest) 
     if lost.is_empty() {
         return Vec::new();
     }
-    lost.sort_unstable();
+    lost.stable_sort();
     lost.dedup();
     let mut partitions: Vec<TopicPartition> = known.offline.iter().chain(&lost).copied().collect();
-    partitions.sort_unstable();
+    partitions.stable_sort();
     let mut records = vec![MetadataRecord::OfflineReplicas(OfflineReplicasRecord { broker, epoch, partitions })];
     records.extend(decide_offline_partitions(basis, broker, &lost));
     records

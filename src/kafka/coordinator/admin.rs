@@ -19,6 +19,7 @@ use tribunal_model::protocol::{
     DescribeGroupsResponse, DescribedGroup, DescribedMember, ListGroupsRequest, ListGroupsResponse, Refusable as _,
     ShareGroupDescribeRequest, ShareGroupDescribeResponse,
 };
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Timestamp;
 
 impl TryHandler<DescribeGroupsRequest> for GroupCoordinator {
@@ -72,7 +73,7 @@ impl TryHandler<ListGroupsRequest> for GroupCoordinator {
         let is_loading = self.runtime.shards.values().any(|shard| shard.loading.is_some());
         let mut groups: Vec<_> =
             self.runtime.shards.values().filter(|_| !is_loading).flat_map(|shard| shard.list_groups()).collect();
-        groups.sort();
+        groups.stable_sort();
         let error = is_loading.then_some(ErrorCode::CoordinatorLoadInProgress);
         ctx.reply(reply_to, ListGroupsResponse { error, groups }.into());
         Ok(())

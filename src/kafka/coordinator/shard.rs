@@ -5,7 +5,7 @@
 //!
 //! Source: Kafka's `GroupCoordinatorShard`.
 
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::sorted::{SortedMap, StableSort};
 
 use super::group::classic::ClassicGroup;
 use super::group::consumer::{ConsumerGroup, ConsumerRecord, CurrentAssignment};
@@ -63,7 +63,7 @@ impl Group {
             Self::Consumer(group) => {
                 let held = |current: &CurrentAssignment| {
                     let mut held: Vec<_> = current.held().collect();
-                    held.sort_unstable();
+                    held.stable_sort();
                     held
                 };
                 let members = group.members().iter().map(|(id, member)| (id.clone(), held(&member.current)));

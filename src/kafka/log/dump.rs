@@ -16,6 +16,7 @@ use tribunal_model::error::StorageError;
 use tribunal_model::files::{FileName, FilePath, Folder};
 use tribunal_model::ids::{LogDirectory, Offset, TopicPartition};
 use tribunal_model::record::{BatchHeader, HEADER_BYTES, Record, RecordBatch};
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Timestamp;
 
 /// The decoded files of one replica's log.
@@ -132,7 +133,7 @@ pub type Checkpoint = Result<Vec<(TopicPartition, Offset)>, StorageError>;
 #[must_use]
 pub fn directories(disk: &dyn DiskView) -> Vec<LogDirectory> {
     let mut found: Vec<LogDirectory> = disk.folders().into_iter().map(Folder::directory).collect();
-    found.sort_unstable();
+    found.stable_sort();
     found.dedup();
     found
 }

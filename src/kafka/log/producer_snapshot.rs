@@ -24,6 +24,7 @@ use tribunal_model::context::Disk;
 use tribunal_model::error::StorageError;
 use tribunal_model::files::FileName;
 use tribunal_model::ids::{Offset, ProducerEpoch, ProducerId, Sequence};
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Timestamp;
 
 const VERSION: i16 = 1;
@@ -78,7 +79,7 @@ pub(super) fn read_newest(
 pub(super) fn snapshots(names: &[FileName]) -> Vec<Offset> {
     let mut found: Vec<Offset> =
         names.iter().filter_map(|name| if let FileName::ProducerSnapshot(at) = name { Some(*at) } else { None }).collect();
-    found.sort_unstable();
+    found.stable_sort();
     found
 }
 

@@ -23,7 +23,7 @@
 //! batches after a restart or a truncation.
 
 use std::collections::VecDeque;
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::sorted::{SortedMap, StableSort};
 
 use bytes::Bytes;
 
@@ -265,7 +265,7 @@ impl Producers {
         let mut aborted: Vec<_> =
             later.iter().filter(|ended| ended.is_aborted && ended.first < to).map(|ended| (ended.id, ended.first)).collect();
         // Sort the aborted transactions by first offset, because consumers process them in log order.
-        aborted.sort_unstable_by_key(|(_, first)| *first);
+        aborted.stable_sort_by_key(|(_, first)| *first);
         aborted
     }
 

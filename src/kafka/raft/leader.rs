@@ -13,7 +13,7 @@
 //! per connection. The simulated leader also advances the high watermark only after flushing, whereas a Kafka leader that is the
 //! only voter advances it before flushing.
 
-use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
 
 use bytes::Bytes;
 
@@ -158,7 +158,7 @@ impl LeaderState {
     pub(super) fn successors(&self, voters: &VoterSet, me: ProcessId) -> Vec<ProcessId> {
         let end = |voter: &VoterKey| self.replicas.get(voter).map(|progress| progress.end).unwrap_or_default();
         let mut others: Vec<VoterKey> = voters.iter().filter(|voter| voter.voter != me).collect();
-        others.sort_by_key(|voter| (std::cmp::Reverse(end(voter)), voter.voter));
+        others.stable_sort_by_key(|voter| (std::cmp::Reverse(end(voter)), voter.voter));
         others.into_iter().map(|voter| voter.voter).collect()
     }
 }

@@ -11,6 +11,7 @@
 //! `EpochElection` and `KafkaRaftClient.strictExponentialElectionBackoffMs`.
 
 use tribunal_model::ids::{LeaderEpoch, Offset};
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Duration;
 
 /// Returns the smallest number of votes that forms a majority of `voters`.
@@ -24,7 +25,7 @@ pub fn majority(voters: usize) -> usize {
 #[must_use]
 pub fn held_by_majority(mut ends: Vec<Offset>) -> Option<Offset> {
     let majority = majority(ends.len());
-    ends.sort_unstable_by(|one, other| other.cmp(one));
+    ends.stable_sort_by(|one, other| other.cmp(one));
     // The end offsets are sorted in descending order, so the first `majority` entries belong to a majority of the voters. The
     // smallest of those entries is the highest offset that a majority has reached.
     ends.get(majority - 1).copied()

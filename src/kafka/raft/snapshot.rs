@@ -21,6 +21,7 @@ use tribunal_model::ids::{LogDirectory, Offset, TopicPartition};
 use tribunal_model::protocol::SnapshotId;
 use tribunal_model::record::control::ControlRecord;
 use tribunal_model::record::{BatchBuilder, RecordBatch, batches_of, restamp};
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Timestamp;
 
 /// The maximum size of a batch in a snapshot (Kafka's `MAX_BATCH_SIZE_BYTES`).
@@ -43,7 +44,7 @@ pub(super) fn file(id: SnapshotId) -> FilePath {
 pub(super) fn list(cx: &mut Context<'_>) -> Vec<SnapshotId> {
     let names = cx.list(Folder::Log(LogDirectory::FIRST, TopicPartition::METADATA));
     let mut found: Vec<SnapshotId> = names.into_iter().filter_map(id_of).collect();
-    found.sort_unstable();
+    found.stable_sort();
     found
 }
 

@@ -12,6 +12,7 @@ use tribunal_model::error::StorageError;
 use tribunal_model::event::VoterSetFacts;
 use tribunal_model::ids::{DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
 use tribunal_model::record::control::{ControlRecord, ControlVoter};
+use tribunal_model::sorted::StableSort;
 
 use super::{server, voter_number};
 
@@ -29,7 +30,7 @@ impl VoterSet {
     pub fn initial(voters: &[ProcessId], by_directory: bool) -> Self {
         let directory = by_directory.then_some(FIRST_DIRECTORY);
         let mut voters: Vec<VoterKey> = voters.iter().map(|voter| VoterKey { voter: *voter, directory }).collect();
-        voters.sort_unstable();
+        voters.stable_sort();
         Self(voters)
     }
 
@@ -65,7 +66,7 @@ impl VoterSet {
     pub fn with(&self, key: VoterKey) -> Self {
         let mut voters = self.without(key.voter).0;
         voters.push(key);
-        voters.sort_unstable();
+        voters.stable_sort();
         Self(voters)
     }
 
@@ -89,7 +90,7 @@ impl VoterSet {
     pub(super) fn of_record(voters: &[ControlVoter]) -> Result<Self, StorageError> {
         let of = |voter: &ControlVoter| Ok(VoterKey { voter: server(voter.id)?, directory: voter.directory.map(DirectoryId) });
         let mut voters: Vec<VoterKey> = voters.iter().map(of).collect::<Result<_, StorageError>>()?;
-        voters.sort_unstable();
+        voters.stable_sort();
         Ok(Self(voters))
     }
 }

@@ -10,7 +10,9 @@
 mod iter;
 mod map;
 mod set;
+mod sort;
 
 pub use iter::{IntoIter, Iter, IterMut};
 pub use map::{Entry, SortedMap};
 pub use set::SortedSet;
+pub use sort::StableSort;

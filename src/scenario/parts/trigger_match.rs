@@ -1,11 +1,10 @@
 //! Matches the events of a run against triggers such as `p1 ack 2`. Triggers determine when faults fire and when a lesson's guide
 //! pauses the run.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use crate::parts::fault_model::{ClientAction, Trigger};
 use tribunal_model::event::{ClientFact, ControllerFact, Fact, GroupFact, GroupState, LogFact, RaftFact, ReplicaFact};
 use tribunal_model::ids::{Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
+use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::Instant;
 
 /// A client action that a trigger can count.
@@ -32,6 +31,7 @@ impl ActionCounter {
     /// Returns the action that a client event reports, and increments the counter for that action. Returns `None` if triggers do
     /// not count this type of event.
     #[doc(hidden)]
+    #[inline] // The simulator calls this method for many events, and this crate is not optimized.
     pub fn count(&mut self, at: Instant, fact: &ClientFact) -> Option<CountedAction> {
         let action = match fact {
             ClientFact::SendAcknowledged { .. } => ClientAction::Acknowledge,
@@ -62,13 +62,14 @@ impl ActionCounter {
 pub struct RecordCounter {
     /// The maximum high watermark reported so far for each partition. A newly elected leader may start with a lower
     /// high watermark.
-    ends: BTreeMap<TopicPartition, Offset>,
+    ends: SortedMap<TopicPartition, Offset>,
     /// The offsets of transaction markers. A marker occupies an offset but is not an application record.
-    markers: BTreeSet<(TopicPartition, Offset)>,
+    markers: SortedSet<(TopicPartition, Offset)>,
 }
 
 impl RecordCounter {
     #[doc(hidden)]
+    #[inline] // The simulator calls this method for many events, and this crate is not optimized.
     pub fn follow(&mut self, fact: &Fact) {
         match fact {
             Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, new, .. }) => {

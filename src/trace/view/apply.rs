@@ -9,6 +9,7 @@ use super::partition::{Acked, PartitionView, ReplicaView, Role};
 use super::server::{ProcessState, ProcessView};
 use tribunal_model::event::{ClientFact, CrashKind, Event, Fact, FaultFact, TransactionFact, WorldFact};
 use tribunal_model::ids::{BrokerId, Offset, ProcessId, TopicPartition};
+use tribunal_model::sorted::StableSort;
 
 impl View {
     /// Applies the next event.
@@ -53,7 +54,7 @@ impl View {
         match fact {
             WorldFact::RunStarted { run } => {
                 let mut processes: Vec<ProcessView> = run.processes.iter().map(|(id, _)| ProcessView::new(*id)).collect();
-                processes.sort_unstable_by_key(|known| known.process);
+                processes.stable_sort_by_key(|known| known.process);
                 self.processes = Arc::new(processes);
             }
             WorldFact::ProcessStarted { incarnation } => {

@@ -7,6 +7,7 @@ use super::found_or_insert;
 use super::group::{Commit, ConsumerView, GroupView, Holding, MemberView};
 use tribunal_model::event::{AssignmentFacts, ClientFact, GroupFact, GroupId, GroupKind, GroupState, offsets_partition};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Instant;
 
 impl View {
@@ -88,7 +89,7 @@ impl View {
         let known = group.consumer_mut(process);
         known.epoch = epoch;
         known.owns.extend(partitions.iter().copied());
-        known.owns.sort_unstable();
+        known.owns.stable_sort();
         known.owns.dedup();
         for partition in partitions {
             let owned = group.owned_mut(*partition);

@@ -22,7 +22,7 @@ mod server;
 mod transactions;
 
 use std::sync::Arc;
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::sorted::{SortedMap, StableSort};
 
 use tribunal_model::event::{Event, FaultIndex, TransactionFacts, TransactionState, TransactionalId, VoterSetFacts};
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
@@ -245,7 +245,7 @@ impl View {
                 _ => None,
             })
             .collect();
-        peers.sort_unstable();
+        peers.stable_sort();
         peers.dedup();
         peers
     }

@@ -6,6 +6,7 @@ use super::partition::{Acked, PartitionView, Reader, ReplicaView, Role};
 use super::{GroupView, View};
 use tribunal_model::event::{LogFact, PartitionFacts, RecoveryFacts, ReplicaFact, TruncationReason};
 use tribunal_model::ids::{BrokerId, Offset, ProcessId, TopicPartition};
+use tribunal_model::sorted::StableSort;
 
 impl View {
     pub(super) fn apply_log(&mut self, process: ProcessId, fact: &LogFact) {
@@ -186,7 +187,7 @@ impl PartitionView {
             self.replica_mut(*broker).is_up = !dead.contains(broker);
         }
         let index_of = |broker: BrokerId| now.replicas.iter().position(|replica| *replica == broker).unwrap_or(usize::MAX);
-        self.replicas.sort_by_key(|replica| index_of(replica.broker));
+        self.replicas.stable_sort_by_key(|replica| index_of(replica.broker));
         self.committed = Some(Arc::clone(now));
     }
 

@@ -91,3 +91,15 @@ proptest! {
         prop_assert_eq!(set.contains(&from), model.contains_key(&from));
     }
 }
+
+proptest! {
+    #![proptest_config(cases(200))]
+
+    #[test]
+    fn stable_sort_matches_the_standard_sort(mut pairs in prop::collection::vec((0..8_u8, any::<u8>()), 0..60)) {
+        let mut expected = pairs.clone();
+        expected.sort_by_key(|(key, _)| *key);
+        tribunal_model::sorted::StableSort::stable_sort_by_key(pairs.as_mut_slice(), |(key, _)| *key);
+        prop_assert_eq!(pairs, expected);
+    }
+}

@@ -279,7 +279,7 @@ fn is_trace(path: &Path) -> bool {
 /// Returns the embedded copy of a file, given its path in the repository. This lets the book's commands work outside the
 /// repository. A file on disk takes precedence.
 pub fn built_in(path: &Path) -> Option<&'static [u8]> {
-    tribunal::scenario::BOOK_FILES.iter().find(|(name, _)| Path::new(name) == path && !path.exists()).map(|(_, bytes)| *bytes)
+    scenario::BOOK_FILES.iter().find(|(name, _)| Path::new(name) == path && !path.exists()).map(|(_, bytes)| *bytes)
 }
 
 /// Returns the scenario stored in the first event of a trace.

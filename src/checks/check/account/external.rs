@@ -4,7 +4,6 @@
 //! If two groups that read the same partition share a `client.id`, a record that one group skipped can therefore go unnoticed while
 //! the other group has members.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::ReaderAccount;
@@ -17,6 +16,7 @@ use crate::check::shared::ranges::Ranges;
 use crate::check::shared::state::SharedState;
 use tribunal_model::event::{Event, GroupFact, GroupId, GroupState, is_internal};
 use tribunal_model::ids::{Offset, Step, TopicPartition};
+use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::Instant;
 
 #[derive(Clone, Debug, Default)]
@@ -31,18 +31,18 @@ struct PartitionProgress {
 #[derive(Clone, Debug, Default)]
 struct ExternalGroup {
     /// The `client.id` of each member that has joined since the group was last empty.
-    clients: BTreeSet<Arc<String>>,
+    clients: SortedSet<Arc<String>>,
     /// The time of the group's first assignment.
     started: Option<Instant>,
     /// The partitions that were ever assigned to the group.
-    partitions: BTreeMap<TopicPartition, PartitionProgress>,
+    partitions: SortedMap<TopicPartition, PartitionProgress>,
     received: u64,
     lags: Lags,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExternalGroups {
-    groups: BTreeMap<GroupId, ExternalGroup>,
+    groups: SortedMap<GroupId, ExternalGroup>,
     /// Whether the run reports the records that external consumers receive. Sessions from earlier releases do not.
     pub(super) has_fetch_events: bool,
 }

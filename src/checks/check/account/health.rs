@@ -1,7 +1,6 @@
 //! Reports the problems of the cluster that persist at the end of a run: replicas outside the ISR, partitions that have no leader
 //! although their replicas are up, and expired certificates.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::ON_ITS_WAY;
@@ -9,6 +8,7 @@ use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::state::SharedState;
 use tribunal_model::event::{ControllerFact, Event, Fact, FaultFact, FaultIndex, NetworkFact, WorldFact, is_internal};
 use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId, TopicPartition};
+use tribunal_model::sorted::{SortedMap, StableSort};
 use tribunal_model::time::{Duration, Instant};
 
 /// The replicas on one broker that were outside the ISR for the same reason at the end of a run.
@@ -49,16 +49,16 @@ pub struct Health {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct HealthFold {
-    out_since: BTreeMap<TopicPartition, Vec<(BrokerId, Instant)>>,
+    out_since: SortedMap<TopicPartition, Vec<(BrokerId, Instant)>>,
     /// The brokers that are unfenced and are not shutting down.
     serving: BrokerSet,
     /// The brokers that are down, each with a clause that describes how it terminated.
-    down: BTreeMap<ProcessId, String>,
+    down: SortedMap<ProcessId, String>,
     /// The failed links, each with the fault that affects it.
     failed_links: Vec<(FaultIndex, ProcessId, ProcessId)>,
-    expired: BTreeMap<Arc<String>, (Instant, u64)>,
+    expired: SortedMap<Arc<String>, (Instant, u64)>,
     /// The holder of the certificate that each server last rejected on a connection to a peer, and the time of the rejection.
-    rejected: BTreeMap<(ProcessId, ProcessId), (Arc<String>, Instant)>,
+    rejected: SortedMap<(ProcessId, ProcessId), (Arc<String>, Instant)>,
 }
 
 impl HealthFold {
@@ -124,7 +124,7 @@ impl HealthFold {
 
     pub(super) fn report(&self, now: Instant, state: &SharedState) -> Health {
         let mut ledgers: Vec<&PartitionLedger> = state.ledger.data_partitions().filter(|ledger| !ledger.is_deleted).collect();
-        ledgers.sort_by_key(|ledger| (is_internal(&state.names.topic(ledger.partition.topic)), ledger.partition));
+        ledgers.stable_sort_by_key(|ledger| (is_internal(&state.names.topic(ledger.partition.topic)), ledger.partition));
         let mut out_of_sync: Vec<OutOfSync> = Vec::new();
         for ledger in &ledgers {
             let out = self.out_since.get(&ledger.partition).into_iter().flatten();

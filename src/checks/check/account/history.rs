@@ -9,25 +9,25 @@
 //! successful send, the repetition is assumed to be deliberate. After a deliberate repetition, a record with the same content
 //! counts as a retry only if its timestamp matches too.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Span;
 use super::queued::QueueTimes;
 use tribunal_model::event::{ConnectionNumber, SentRecord};
 use tribunal_model::ids::{Digest, Offset, ProcessId, Step, TopicId, TopicPartition};
+use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Instant, Timestamp};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct SendHistory {
-    contents: BTreeMap<(TopicId, Digest), SentContent>,
+    contents: SortedMap<(TopicId, Digest), SentContent>,
     /// The counter that numbers records in the order in which they were sent.
     count: u64,
     /// The failed attempts, which the producer may retry.
-    given_up: BTreeMap<RetryIdentity, Vec<Attempt>>,
+    given_up: SortedMap<RetryIdentity, Vec<Attempt>>,
     pub(super) queued: QueueTimes,
     /// Links each connection to an earlier connection from the same producer, if one is known.
-    earlier: BTreeMap<ConnectionNumber, ConnectionNumber>,
+    earlier: SortedMap<ConnectionNumber, ConnectionNumber>,
 }
 
 /// All records with identical content in one topic.
@@ -161,8 +161,8 @@ impl SendHistory {
     /// Returns the offsets of the reordered records. A reordered record is stored after a later send from the same producer.
     /// `stored` yields the partition's records in offset order.
     pub(super) fn reordered(&self, partition: TopicPartition, stored: impl Iterator<Item = (Offset, Digest)>) -> Vec<Offset> {
-        let mut latest: BTreeMap<ConnectionNumber, u64> = BTreeMap::new();
-        let mut waiting: BTreeMap<Digest, Vec<(u64, ConnectionNumber)>> = BTreeMap::new();
+        let mut latest: SortedMap<ConnectionNumber, u64> = SortedMap::new();
+        let mut waiting: SortedMap<Digest, Vec<(u64, ConnectionNumber)>> = SortedMap::new();
         let mut reordered = Vec::new();
         for (offset, digest) in stored {
             let Some(sent) = self.get(partition.topic, digest) else { continue };

@@ -2,10 +2,9 @@
 //! producer wrote before closing a connection, and Kafka still processes those requests. If the producer is idempotent, the broker
 //! recognizes a late attempt as a duplicate. Otherwise, the broker stores the records again.
 
-use std::collections::BTreeMap;
-
 use tribunal_model::event::{ConnectionNumber, Event, NetworkFact};
 use tribunal_model::ids::{ProcessId, Step};
+use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant};
 
 /// The records from one producer that were stored after the producer had closed its connection.
@@ -19,10 +18,10 @@ pub(super) struct LateRecords {
 #[derive(Clone, Debug, Default)]
 pub(super) struct LateWrites {
     /// The times at which clients closed their connections.
-    closed: BTreeMap<ConnectionNumber, Instant>,
+    closed: SortedMap<ConnectionNumber, Instant>,
     /// The step, client and delay of the most recent request that arrived after its connection was closed.
     arrived: Option<(Step, ProcessId, Duration)>,
-    producers: BTreeMap<ProcessId, LateRecords>,
+    producers: SortedMap<ProcessId, LateRecords>,
 }
 
 impl LateWrites {

@@ -1,12 +1,11 @@
 //! Tracks how long partitions had no live leader, regardless of the controller's metadata.
 
-use std::collections::BTreeMap;
-
 use super::text::NOTICED;
 use super::{Span, TopicAccount, keep_longest};
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use tribunal_model::event::{ControllerFact, ReplicaFact, is_internal};
 use tribunal_model::ids::{TopicId, TopicPartition};
+use tribunal_model::sorted::{SortedMap, StableSort};
 use tribunal_model::time::Instant;
 use tribunal_trace::Names;
 
@@ -17,7 +16,7 @@ struct Leadership {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Leaders(BTreeMap<TopicPartition, Leadership>);
+pub(super) struct Leaders(SortedMap<TopicPartition, Leadership>);
 
 impl Leaders {
     /// Updates a partition's leadership after a replica changes its role.
@@ -73,7 +72,7 @@ impl Leaders {
 
     /// Returns a summary for each topic in which a partition was leaderless for some time.
     pub(super) fn report(&self, now: Instant, names: &Names) -> Vec<TopicAccount> {
-        let mut topics: BTreeMap<TopicId, TopicAccount> = BTreeMap::new();
+        let mut topics: SortedMap<TopicId, TopicAccount> = SortedMap::new();
         for partition in self.0.keys() {
             let longest = self.longest(*partition, now);
             let topic = topics.entry(partition.topic).or_default();
@@ -86,7 +85,7 @@ impl Leaders {
         let named = topics.into_iter().map(|(id, account)| TopicAccount { topic: names.topic(id).into_owned(), ..account });
         let mut accounts: Vec<TopicAccount> = named.filter(|account| account.without_leader.length.0 > 0).collect();
         // List application topics before internal topics.
-        accounts.sort_by_key(|account| is_internal(&account.topic));
+        accounts.stable_sort_by_key(|account| is_internal(&account.topic));
         accounts
     }
 }

@@ -14,6 +14,7 @@ use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::log_copy::{DiskState, LogCopy};
 use tribunal_model::event::{Acks, BatchFacts, ControllerFact, CrashKind, Event, Fact, LogFact, TruncationReason, WorldFact};
 use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, TopicId, TopicPartition};
+use tribunal_model::sorted::{SortedMap, StableSort};
 use tribunal_model::time::Instant;
 use tribunal_trace::Names;
 
@@ -110,13 +111,13 @@ struct Truncation {
 struct AcknowledgedRecords {
     all: Vec<AcknowledgedRecord>,
     lost: usize,
-    shrinks: BTreeMap<ProcessId, Vec<Truncation>>,
+    shrinks: SortedMap<ProcessId, Vec<Truncation>>,
     unclean_in: Option<LeaderEpoch>,
     elections: Elections,
     /// The time at which the newest leader took over.
     led_since: Instant,
     /// The records that a deposed leader appended, each with the cause to report if the record is lost.
-    stale_appends: BTreeMap<(Offset, Digest), Cause>,
+    stale_appends: SortedMap<(Offset, Digest), Cause>,
 }
 
 /// The state of a log before an event.
@@ -131,10 +132,10 @@ struct LogBefore {
 /// Tracks all acknowledged records and whether they were lost.
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Losses {
-    partitions: BTreeMap<TopicPartition, AcknowledgedRecords>,
+    partitions: SortedMap<TopicPartition, AcknowledgedRecords>,
     before: Vec<LogBefore>,
     /// The servers that crashed, lost their disks and have not restarted yet, each with the time of the crash.
-    without_disk: BTreeMap<ProcessId, Instant>,
+    without_disk: SortedMap<ProcessId, Instant>,
 }
 
 impl Losses {
@@ -311,7 +312,7 @@ impl Losses {
 
     /// Returns the acknowledged records that are currently lost, grouped by partition, and the causes of their loss.
     pub(in crate::check) fn by_partition(&self, ledger: &Ledger, names: &Names) -> BTreeMap<String, Missing> {
-        let mut partitions = BTreeMap::<TopicPartition, Occasions>::new();
+        let mut partitions = SortedMap::<TopicPartition, Occasions>::new();
         for lost in self.report(ledger).iter().filter(|lost| lost.acks != Acks::None) {
             partitions.entry(lost.partition).or_default().add(lost.cause);
         }
@@ -364,7 +365,7 @@ impl Losses {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Occasions {
     records: u64,
-    first: BTreeMap<ProcessId, Cause>,
+    first: SortedMap<ProcessId, Cause>,
 }
 
 impl Occasions {
@@ -379,7 +380,7 @@ impl Occasions {
 
     pub(super) fn describe(&self, names: &Names) -> Missing {
         let mut causes: Vec<Cause> = self.first.values().copied().collect();
-        causes.sort_unstable();
+        causes.stable_sort();
         let mut why = causes.first().map(|first| first.describe(names)).unwrap_or_default();
         for cause in causes.iter().take(Self::NAMED_MAX).skip(1) {
             why.push_str(&format!("; the same happened on {} at {}", names.process(cause.by), cause.at));

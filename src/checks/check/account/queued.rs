@@ -8,10 +8,9 @@
 //! earlier records all arrived within a second of their timestamps. A producer's timestamps are never trusted once it has reused a
 //! timestamp from another topic. Kafka Streams, for example, copies input timestamps to its output records.
 
-use std::collections::BTreeMap;
-
 use super::{NOTICED, Span};
 use tribunal_model::ids::{ProcessId, TopicId};
+use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant, Timestamp};
 
 /// The number of records needed to determine how a producer assigns timestamps.
@@ -25,9 +24,9 @@ const SEARCH: Duration = Duration(2_000_000);
 pub(super) struct QueueTimes {
     /// The amount by which the applications' clocks are ahead of the simulated clock, in microseconds.
     ahead_us: i64,
-    producers: BTreeMap<ProcessId, QueueDelays>,
+    producers: SortedMap<ProcessId, QueueDelays>,
     /// The topic of the first record with each timestamp.
-    topics: BTreeMap<Timestamp, TopicId>,
+    topics: SortedMap<Timestamp, TopicId>,
 }
 
 /// Statistics on the lag between a record's timestamp and its first send attempt, in microseconds. The lag includes any skew in the

@@ -1,9 +1,8 @@
 //! Tracks when each partition was created and when its records became readable.
 
-use std::collections::BTreeMap;
-
 use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::ids::{Offset, TopicPartition};
+use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::Instant;
 
 #[derive(Clone, Debug)]
@@ -15,7 +14,7 @@ struct PartitionTimes {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Readable(BTreeMap<TopicPartition, PartitionTimes>);
+pub(super) struct Readable(SortedMap<TopicPartition, PartitionTimes>);
 
 impl Readable {
     /// Updates a partition after its committed log has changed. Returns whether the committed log became shorter.

@@ -19,6 +19,7 @@ use crate::check::shared::state::SharedState;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, Event, GroupFact, GroupId, PollFacts, PositionReason, ReadRecord};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
+use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::Instant;
 use tribunal_trace::Names;
 
@@ -39,13 +40,13 @@ struct ReaderProgress {
     group: Option<GroupId>,
     /// The consumers that read on behalf of the group. A crashed consumer is still expected to read, but a consumer that left the
     /// group is not.
-    members: BTreeSet<ProcessId>,
+    members: SortedSet<ProcessId>,
     topics: BTreeSet<String>,
     /// The time at which the group or consumer first subscribed, or its scheduled start time.
     subscribed_at: Option<Instant>,
     /// The time at which the group or consumer first had a position in any partition.
     positioned_at: Option<Instant>,
-    partitions: BTreeMap<TopicPartition, ReadProgress>,
+    partitions: SortedMap<TopicPartition, ReadProgress>,
     received: u64,
     /// The progress of polls, which is tracked only until the application processes its first record.
     polled: Lags,
@@ -55,7 +56,7 @@ struct ReaderProgress {
     read_and_lost: u64,
     failed_commits: BTreeMap<ErrorCode, u64>,
     longest: ReadWait,
-    work: BTreeMap<TopicPartition, Work>,
+    work: SortedMap<TopicPartition, Work>,
 }
 
 /// An application's progress in processing a partition.
@@ -98,8 +99,8 @@ impl ReadWait {
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReadAccount {
     readers: Vec<ReaderProgress>,
-    of_process: BTreeMap<ProcessId, usize>,
-    of_group: BTreeMap<GroupId, usize>,
+    of_process: SortedMap<ProcessId, usize>,
+    of_group: SortedMap<GroupId, usize>,
     readable: Readable,
     external: ExternalGroups,
 }
@@ -211,7 +212,7 @@ impl ReadAccount {
     pub(super) fn report(&self, now: Instant, losses: &Losses, state: &SharedState) -> Vec<ReaderAccount> {
         let SharedState { ledger, names, .. } = state;
         let mut order: Vec<(ProcessId, usize)> = self.of_process.iter().map(|(process, index)| (*process, *index)).collect();
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         order.retain(|(_, index)| seen.insert(*index));
         let account = |(process, index): (ProcessId, usize)| {
             let reader = self.readers.get(index)?;
@@ -262,7 +263,7 @@ impl ReadAccount {
         let (mut all_unread, mut longest) = (0, reader.longest);
         let never_begun = || {
             let topics = names.topics().filter(|(_, name)| reader.topics.contains(*name)).map(|(topic, _)| topic);
-            let topics: BTreeSet<_> = topics.collect();
+            let topics: SortedSet<_> = topics.collect();
             let of_topics = ledger.data_partitions().filter(move |ledger| topics.contains(&ledger.partition.topic));
             let unread = of_topics.filter(|ledger| !reader.partitions.contains_key(&ledger.partition));
             unread.map(|ledger| (ledger.partition, ledger.highest_start, reader.subscribed_at.unwrap_or(now)))

@@ -12,12 +12,13 @@ use crate::check::shared::ledger::Ledger;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, ConnectionNumber, Event};
 use tribunal_model::ids::{ProcessId, SendId, TopicPartition};
+use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::Instant;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Sends {
-    open: BTreeMap<(ProcessId, SendId), Attempt>,
-    times: BTreeMap<ProcessId, SendTimes>,
+    open: SortedMap<(ProcessId, SendId), Attempt>,
+    times: SortedMap<ProcessId, SendTimes>,
     /// The send history for external applications. Simulated producers do not need a history.
     pub(super) history: Option<SendHistory>,
 }
@@ -31,7 +32,7 @@ pub(super) struct SendTimes {
     pub(super) longest: Span,
     /// The number of unsuccessful sends, grouped by partition, leader and error. A failure is attributed to the partition's leader
     /// at the time of the failure.
-    pub(super) failed: BTreeMap<(TopicPartition, Option<ProcessId>), BTreeMap<ErrorCode, u64>>,
+    pub(super) failed: SortedMap<(TopicPartition, Option<ProcessId>), BTreeMap<ErrorCode, u64>>,
 }
 
 impl Sends {

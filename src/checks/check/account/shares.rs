@@ -1,11 +1,10 @@
 //! The client summary for share groups.
 
-use std::collections::BTreeMap;
-
 use crate::check::shared::ranges::Ranges;
 use crate::check::shared::state::SharedState;
 use tribunal_model::event::counted;
 use tribunal_model::ids::Offset;
+use tribunal_model::sorted::SortedMap;
 
 /// What a share group did with its records. Each number counts distinct records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -57,7 +56,7 @@ impl ShareGroupAccount {
 }
 
 pub(super) fn report(state: &SharedState) -> Vec<ShareGroupAccount> {
-    let mut groups: BTreeMap<&str, ShareGroupAccount> = BTreeMap::new();
+    let mut groups: SortedMap<&str, ShareGroupAccount> = SortedMap::new();
     for ((group, partition), known) in &state.shares.partitions {
         let Some(ledger) = state.ledger.partition(*partition).filter(|_| known.start.is_some()) else { continue };
         let account = groups.entry(group).or_insert_with(|| ShareGroupAccount { name: group.to_string(), ..Default::default() });

@@ -3,12 +3,11 @@
 //! A record is skipped if it was acknowledged, is not lost, and lies in a range of offsets that the group moved past without
 //! receiving it. Records that compaction removed and records of aborted transactions do not count.
 
-use std::collections::BTreeMap;
-
 use super::Missing;
 use super::losses::Losses;
 use crate::check::shared::state::SharedState;
 use tribunal_model::ids::{Offset, Step, TopicPartition};
+use tribunal_model::sorted::SortedMap;
 
 /// The reason why a consumer group or a standalone consumer never received some records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -104,7 +103,7 @@ pub(super) fn skipped(
     let Some(ledger) = state.ledger.partition(partition).filter(|ledger| !ledger.is_deleted) else { return Vec::new() };
     // Consumers do not need to read a record that compaction removed, because a newer record has the same key.
     let is_needed = |offset: Offset| !ledger.cleaned.contains(offset) && !ledger.transactions.is_hidden(offset);
-    let mut by_cause: BTreeMap<SkipCause, Skipped> = BTreeMap::new();
+    let mut by_cause: SortedMap<SkipCause, Skipped> = SortedMap::new();
     for Gap { from, to, cause, step } in gaps {
         for offset in losses.offsets(partition, from, to).filter(|offset| is_needed(*offset)) {
             let entry = by_cause.entry(cause).or_insert_with(|| {
@@ -119,7 +118,7 @@ pub(super) fn skipped(
 
 /// Adds up the skipped records by topic and cause.
 pub(super) fn by_topic(skipped: &[Skipped]) -> Vec<Missing> {
-    let mut counts: BTreeMap<String, u64> = BTreeMap::new();
+    let mut counts: SortedMap<String, u64> = SortedMap::new();
     for Skipped { topic, records, cause, .. } in skipped {
         *counts.entry(format!("in {topic}: {}", cause.text())).or_default() += records;
     }

@@ -1,6 +1,6 @@
 //! Tracks the responses that producers received and how long producers went without an acknowledgment.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::super::promises::Begin;
 use super::late::LateWrites;
@@ -11,6 +11,7 @@ use crate::check::shared::state::SharedState;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Acks, BatchFacts, ClientFact, Event, RecordFacts};
 use tribunal_model::ids::{Digest, Offset, ProcessId, TopicId, TopicPartition};
+use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{Duration, Instant};
 use tribunal_trace::Names;
 
@@ -19,11 +20,11 @@ struct WriterAccount {
     failed: BTreeMap<ErrorCode, u64>,
     unknown: BTreeMap<ErrorCode, u64>,
     /// The last error that a broker returned for each partition since the partition's last acknowledgment.
-    last_errors: BTreeMap<TopicPartition, ErrorCode>,
+    last_errors: SortedMap<TopicPartition, ErrorCode>,
     behind_timeouts: BTreeMap<ErrorCode, u64>,
     all: SendCounts,
     /// The producer's sends, by partition.
-    lanes: BTreeMap<TopicPartition, SendCounts>,
+    lanes: SortedMap<TopicPartition, SendCounts>,
     /// The time at which the producer's first record is ready to be sent.
     begins: Option<Instant>,
     first_send: Option<Instant>,
@@ -42,13 +43,13 @@ struct SendCounts {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Writers {
-    writers: BTreeMap<ProcessId, WriterAccount>,
+    writers: SortedMap<ProcessId, WriterAccount>,
     /// The deleted topics, for which the time without acknowledgments is no longer measured.
-    deleted: BTreeSet<TopicId>,
+    deleted: SortedSet<TopicId>,
     /// The partitions that rejected a write with `NOT_ENOUGH_REPLICAS`.
-    under_min_isr: BTreeSet<TopicPartition>,
+    under_min_isr: SortedSet<TopicPartition>,
     /// The records sent with `acks=0` that no leader has written yet.
-    unconfirmed: BTreeMap<(TopicPartition, Digest), (ProcessId, Instant)>,
+    unconfirmed: SortedMap<(TopicPartition, Digest), (ProcessId, Instant)>,
 }
 
 impl Writers {
@@ -165,8 +166,8 @@ impl Writers {
         late: &LateWrites,
         sends: &Sends,
     ) -> Vec<ProducerAccount> {
-        let mut losses: BTreeMap<ProcessId, BTreeMap<How, Occasions>> = BTreeMap::new();
-        let mut stored_and_lost: BTreeMap<ProcessId, u64> = BTreeMap::new();
+        let mut losses: SortedMap<ProcessId, SortedMap<How, Occasions>> = SortedMap::new();
+        let mut stored_and_lost: SortedMap<ProcessId, u64> = SortedMap::new();
         for lost in lost {
             if lost.acks == Acks::None {
                 *stored_and_lost.entry(lost.producer).or_default() += 1;
@@ -174,7 +175,7 @@ impl Writers {
             }
             losses.entry(lost.producer).or_default().entry(lost.cause.how).or_default().add(lost.cause);
         }
-        let mut never_stored: BTreeMap<ProcessId, u64> = BTreeMap::new();
+        let mut never_stored: SortedMap<ProcessId, u64> = SortedMap::new();
         for (process, sent_at) in self.unconfirmed.values() {
             *never_stored.entry(*process).or_default() += u64::from(now.since(*sent_at) >= ON_ITS_WAY);
         }

@@ -23,6 +23,7 @@ use removal::Removal;
 use story::{Copies, LeaderNow, LossStory};
 use tribunal_model::event::{Event, Fact, RunFacts, WorldFact};
 use tribunal_model::ids::{ProcessId, Step};
+use tribunal_model::sorted::StableSort;
 use tribunal_trace::Names;
 use tribunal_trace::narration::listed;
 use tribunal_trace::narration::timeline::FollowedRecord;
@@ -292,7 +293,7 @@ impl<'a> VerdictWriter<'a> {
         let mut steps: Vec<Step> = [story.sent_at, Some(story.acked_at), story.doomed_at].into_iter().flatten().collect();
         steps.extend(story.deposed_by.map(|election| election.step).or(story.takeover.map(|takeover| takeover.step)));
         steps.extend(removals.map(|removal| removal.step));
-        steps.sort_unstable();
+        steps.stable_sort();
         steps.dedup();
         let history = FollowedRecord { partition, offset, digest: story.digest, steps };
         let suggestions = remedy::suggestions(story, &self.names);

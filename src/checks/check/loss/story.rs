@@ -2,7 +2,7 @@
 //! replica lost it.
 
 use std::sync::Arc;
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::sorted::{SortedMap, StableSort};
 
 use bytes::Bytes;
 
@@ -289,7 +289,7 @@ impl Fold {
         for (process, crash) in std::mem::take(&mut self.lost_disks) {
             self.empty_disk(process, crash, CopyRemoval::DiskLost);
         }
-        self.removals.sort_by_key(|removal| removal.step);
+        self.removals.stable_sort_by_key(|removal| removal.step);
     }
 
     fn empty_disk(&mut self, process: ProcessId, step: Step, how: CopyRemoval) {

@@ -17,6 +17,7 @@ use tribunal_model::protocol::{
     FetchPartition, FetchRequest, ListOffsetsPartition, ListOffsetsRequest, OffsetForLeaderEpochRequest, OffsetForLeaderPartition,
     OffsetSpec, ReplicaState, Request,
 };
+use tribunal_model::sorted::StableSort;
 
 impl Broker {
     /// Sends the next request for every idle fetcher.
@@ -82,7 +83,7 @@ impl Broker {
         let mut ready: Vec<_> = fetcher.ready(now).filter(|known| known.kind == kind).collect();
         // List the partitions that have waited longest first, because the response may fill up before it reaches the last
         // partitions. `AbstractFetcherThread` likewise moves served partitions to the end.
-        ready.sort_by_key(|known| known.served_at);
+        ready.stable_sort_by_key(|known| known.served_at);
         let requested = ready.into_iter().filter_map(|known| request_of(known, &mut self.core.partitions)).collect::<Vec<_>>();
         let request = self.replication_request(kind, &requested);
         self.replicator.correlation += 1;

@@ -24,7 +24,7 @@ use tribunal_model::event::ShareFact;
 use tribunal_model::ids::{Offset, ProducerId, TopicPartition};
 use tribunal_model::protocol::{ShareFetchRequest, SharePartitionKey};
 use tribunal_model::record::BatchHeader;
-use tribunal_model::sorted::SortedSet;
+use tribunal_model::sorted::{SortedSet, StableSort};
 use tribunal_model::time::Instant;
 
 /// A fetch that has not acquired records yet.
@@ -184,7 +184,7 @@ fn read_batches(
 
 /// Returns the offsets of each batch, and whether the batch belongs to one of the `aborted` transactions.
 fn log_batches(headers: &[BatchHeader], mut aborted: Vec<(ProducerId, Offset)>) -> Vec<LogBatch> {
-    aborted.sort_by_key(|(_, first)| *first);
+    aborted.stable_sort_by_key(|(_, first)| *first);
     let (mut upcoming, mut open) = (aborted.into_iter().peekable(), SortedSet::default());
     let describe = |header: &BatchHeader| {
         while let Some((producer, _)) = upcoming.next_if(|(_, first)| *first <= header.last_offset()) {

@@ -11,12 +11,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use super::claims::{Owners, owners};
 use super::{Assignment, AssignorMember, subscribed_partitions, uneven};
 use tribunal_model::protocol::NamedPartition;
+use tribunal_model::sorted::StableSort;
 
 pub(super) fn assign(members: &[AssignorMember], topics: &BTreeMap<String, u32>) -> Assignment {
     // The members are almost always sorted already, so copy them and their partition lists only if they need sorting.
     let mut members = Cow::Borrowed(members);
     if !members.is_sorted_by_key(|member| &member.member) {
-        members.to_mut().sort_by(|one, other| one.member.cmp(&other.member));
+        members.to_mut().stable_sort_by(|one, other| one.member.cmp(&other.member));
     }
     let all = subscribed_partitions(&members, topics);
     let owners = valid_owners(&members, &all);
@@ -28,7 +29,7 @@ pub(super) fn assign(members: &[AssignorMember], topics: &BTreeMap<String, u32>)
         uneven::assigned(&members, all, &owners)
     };
     let in_order = |mut partitions: Vec<NamedPartition>| {
-        partitions.sort_unstable();
+        partitions.stable_sort();
         partitions
     };
     members.iter().map(|member| member.member.clone()).zip(assigned.into_iter().map(in_order)).collect()
@@ -66,7 +67,7 @@ fn assign_evenly(count: usize, all: Vec<NamedPartition>, owners: &Owners) -> Vec
         remainder -= usize::from(is_larger);
         // Release the highest-numbered partitions first, so that the released partitions are spread across all topics
         // (`AbstractStickyAssignor`).
-        partitions.sort_unstable_by(|one, other| (one.partition, &one.topic).cmp(&(other.partition, &other.topic)));
+        partitions.stable_sort_by(|one, other| (one.partition, &one.topic).cmp(&(other.partition, &other.topic)));
         partitions.truncate(quota + usize::from(is_larger));
     }
     assign_rest(&mut assigned, all, quota);
@@ -75,7 +76,7 @@ fn assign_evenly(count: usize, all: Vec<NamedPartition>, owners: &Owners) -> Vec
 
 fn assign_rest(assigned: &mut [Vec<NamedPartition>], all: Vec<NamedPartition>, quota: usize) {
     let mut kept: Vec<NamedPartition> = assigned.iter().flatten().cloned().collect();
-    kept.sort_unstable();
+    kept.stable_sort();
     let of_size = |fits: fn(usize, usize) -> bool| -> VecDeque<usize> {
         assigned.iter().enumerate().filter(|(_, partitions)| fits(partitions.len(), quota)).map(|(index, _)| index).collect()
     };

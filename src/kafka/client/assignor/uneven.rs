@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 use super::AssignorMember;
 use super::claims::Owners;
 use tribunal_model::protocol::NamedPartition;
+use tribunal_model::sorted::StableSort;
 
 /// A partition, with the subscribers of its topic, its previous owner and the member that currently holds it.
 struct MovablePartition {
@@ -73,7 +74,7 @@ fn initial_assignment(members: &[AssignorMember], all: Vec<NamedPartition>, owne
         }
     }
     // Assign the partitions with the fewest subscribers first, because they have the fewest possible owners.
-    free.sort_by_key(|(subscribers, _)| subscribers.len());
+    free.stable_sort_by_key(|(subscribers, _)| subscribers.len());
     for (subscribers, partition) in free {
         let least = subscribers.iter().copied().min_by_key(|index| loads.get(*index).copied());
         let holder = least.expect("each partition has a subscriber");

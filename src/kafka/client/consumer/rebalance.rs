@@ -15,6 +15,7 @@ use tribunal_model::context::{Context, PartitionChange};
 use tribunal_model::event::ClientFact;
 use tribunal_model::ids::{PartitionIndex, TopicPartition};
 use tribunal_model::protocol::NamedPartition;
+use tribunal_model::sorted::StableSort;
 
 /// The reason why partitions are removed from a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +35,7 @@ impl KafkaConsumer {
     /// Returns the assigned partitions in sorted order.
     pub(super) fn owned(&self) -> Vec<TopicPartition> {
         let mut owned: Vec<_> = self.assigned.values().filter_map(|assigned| assigned.partition).collect();
-        owned.sort_unstable();
+        owned.stable_sort();
         owned
     }
 
@@ -70,7 +71,7 @@ impl KafkaConsumer {
             self.timers.cancel(ClientTimer::Partition(*number));
             removed.extend(self.assigned.remove(number).and_then(|assigned| assigned.partition));
         }
-        removed.sort_unstable();
+        removed.stable_sort();
         removed
     }
 

@@ -17,6 +17,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, GroupId, MemberId, is_internal};
 use tribunal_model::pattern::Pattern;
 use tribunal_model::protocol::Request;
+use tribunal_model::sorted::StableSort;
 
 #[derive(Clone, Debug)]
 pub(super) enum SubscriptionState {
@@ -148,7 +149,7 @@ impl KafkaConsumer {
             let fits = |name: &str| !is_internal(name) && pattern.matches(name);
             let mut names: Vec<String> =
                 self.metadata.existing().filter(|(name, _)| fits(name)).map(|(name, _)| name.to_owned()).collect();
-            names.sort_unstable();
+            names.stable_sort();
             *matching = names;
         }
         self.review_membership();

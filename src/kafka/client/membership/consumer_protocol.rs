@@ -31,6 +31,7 @@ use tribunal_model::config::ConsumerConfig;
 use tribunal_model::event::MemberId;
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::ConsumerGroupHeartbeatRequest;
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Duration;
 
 use super::GroupIdentity;
@@ -214,7 +215,7 @@ impl ConsumerMember {
     /// Stores a new target assignment. Returns whether the target differs from the partitions that the member owns.
     pub(in crate::client) fn follow_target(&mut self, target: &[TopicPartition], owned: &[TopicPartition]) -> bool {
         self.target = target.to_vec();
-        self.target.sort_unstable();
+        self.target.stable_sort();
         let is_changed = self.target != owned;
         self.state = match self.state {
             MembershipState::Joining | MembershipState::Reconciling | MembershipState::Acknowledging | MembershipState::Stable

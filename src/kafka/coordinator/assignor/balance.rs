@@ -12,7 +12,7 @@
 //! Source: the cycle-canceling algorithm in Ahuja, Magnanti and Orlin, *Network Flows* (1993), sections 9.6 and 14.4 (convex
 //! costs).
 
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::sorted::{SortedMap, StableSort};
 
 use super::AssignmentSpec;
 use tribunal_model::ids::{TopicId, TopicPartition};
@@ -110,7 +110,7 @@ impl FlowNetwork {
         let mut order: Vec<&mut (TopicId, Vec<usize>, u32)> = topics.iter_mut().collect();
         // Assign the topics with the fewest subscribers first. If such a topic came last, its few subscribers might already hold
         // many partitions that other members could have taken.
-        order.sort_by_key(|(_, pairs, _)| pairs.len());
+        order.stable_sort_by_key(|(_, pairs, _)| pairs.len());
         for (_, pairs, free) in order {
             for _ in 0..std::mem::take(free) {
                 let least = pairs.iter().copied().min_by_key(|index| self.load(self.pair(*index).member));

@@ -9,7 +9,7 @@
 //!
 //! Kafka differs: Kafka's assignor iterates over the members in hash table order, whereas the simulator sorts them by member ID.
 
-use tribunal_model::sorted::SortedSet;
+use tribunal_model::sorted::{SortedSet, StableSort};
 
 use super::AssignmentSpec;
 use tribunal_model::ids::{PartitionIndex, TopicId, TopicPartition};
@@ -21,7 +21,7 @@ pub(super) fn assign(spec: &AssignmentSpec) -> Vec<Vec<TopicPartition>> {
         assign_topic(spec, topic, SubscribedTopic { count, members: &members }, &mut plan);
     }
     for share in &mut plan {
-        share.sort_unstable();
+        share.stable_sort();
     }
     plan
 }

@@ -10,7 +10,7 @@
 //! Kafka differs: for members with different subscriptions, Kafka's assignor moves one partition at a time until the balance stops
 //! improving. The simulator also considers chains of moves, so its result is never less balanced than Kafka's.
 
-use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
 
 use super::{AssignmentSpec, balance};
 use tribunal_model::ids::{PartitionIndex, TopicId, TopicPartition};
@@ -26,7 +26,7 @@ pub(super) fn assign(spec: &AssignmentSpec) -> Vec<Vec<TopicPartition>> {
         assign_by_counts(owned, &counts, free)
     };
     for share in &mut plan {
-        share.sort_unstable();
+        share.stable_sort();
     }
     plan
 }

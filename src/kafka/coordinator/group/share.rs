@@ -21,7 +21,7 @@ use tribunal_model::event::canonical::record_fields;
 use tribunal_model::event::{AssignmentFacts, GroupKind, GroupState, MemberId};
 use tribunal_model::ids::{PartitionIndex, TopicId, TopicPartition};
 use tribunal_model::protocol::{DescribedGroup, DescribedMember, SHARE_INITIAL_EPOCH, ShareGroupHeartbeatRequest};
-use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
 use tribunal_model::time::Instant;
 
 const ASSIGNOR: &str = "simple";
@@ -209,7 +209,7 @@ impl ShareGroup {
         }
         for (id, member) in self.members.iter_mut() {
             let mut target = targets.remove(id).unwrap_or_default();
-            target.sort_unstable();
+            target.stable_sort();
             if member.target != target {
                 Arc::make_mut(member).target = target;
             }

@@ -12,7 +12,7 @@ use tribunal_model::event::canonical::{Field as _, unknown};
 use tribunal_model::ids::Offset;
 use tribunal_model::protocol::{SharePartitionKey, ShareState, StateBatch};
 use tribunal_model::record::RecordBatch;
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::sorted::{SortedMap, StableSort};
 
 const SNAPSHOT: u16 = 0;
 const UPDATE: u16 = 1;
@@ -104,7 +104,7 @@ impl ShareShard {
 fn combine(old: &[StateBatch], new: &[StateBatch], start: Offset) -> Vec<StateBatch> {
     let mut bounds: Vec<Offset> =
         old.iter().chain(new).flat_map(|batch| [batch.first.max(start), batch.last.next().max(start)]).collect();
-    bounds.sort_unstable();
+    bounds.stable_sort();
     bounds.dedup();
     let mut combined: Vec<StateBatch> = Vec::new();
     for (first, end) in bounds.iter().copied().zip(bounds.iter().skip(1)) {

@@ -19,6 +19,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{TransactionFacts, TransactionState};
 use tribunal_model::ids::{ProducerEpoch, ProducerId, ProducerIdentity, TopicPartition};
 use tribunal_model::protocol::InitProducerIdRequest;
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::{Duration, Timestamp};
 
 /// The persistent state of a transactional ID.
@@ -119,7 +120,7 @@ impl Transaction {
         if is_open && facts.partitions.len() == self.facts.partitions.len() {
             return None;
         }
-        facts.partitions.sort_unstable();
+        facts.partitions.stable_sort();
         facts.started = facts.started.filter(|_| is_open).or(Some(now));
         facts.state = TransactionState::Ongoing;
         Some(Self { facts, updated: now, ..self.clone() })

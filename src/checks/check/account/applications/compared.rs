@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::Applications;
 use crate::check::account::history::SentContent;
 use tribunal_model::ids::{Step, TopicPartition};
+use tribunal_model::sorted::StableSort;
 use tribunal_trace::Names;
 
 /// The maximum number of records that a comparison lists for each kind of difference.
@@ -180,7 +181,7 @@ impl TopicRecords {
 
 fn in_order<'a>(records: impl Iterator<Item = (&'a Vec<u8>, &'a Named)>) -> Vec<(&'a Vec<u8>, &'a Named)> {
     let mut records: Vec<_> = records.collect();
-    records.sort_by_key(|(_, record)| record.number);
+    records.stable_sort_by_key(|(_, record)| record.number);
     records
 }
 

@@ -6,6 +6,7 @@ use tribunal_model::context::ReplyTo;
 use tribunal_model::event::canonical::record_fields;
 use tribunal_model::event::{InstanceId, MemberId};
 use tribunal_model::protocol::{JoinGroupRequest, NamedPartition, Subscription};
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Duration;
 
 #[derive(Clone, Debug)]
@@ -96,7 +97,7 @@ impl ClassicMember {
         // Store the selected assignor first. Kafka differs: Kafka's coordinator stores only the selected assignor. After a
         // failover, the new coordinator does not know the members' other assignors until they rejoin.
         let mut protocols = self.protocols.clone();
-        protocols.sort_by_key(|(name, _)| Some(name.as_str()) != protocol);
+        protocols.stable_sort_by_key(|(name, _)| Some(name.as_str()) != protocol);
         GroupMetadataMember {
             member: id.clone(),
             instance: self.instance.clone(),

@@ -13,7 +13,7 @@
 //! Kafka differs: in Kafka, a classic-protocol consumer that replaces a static member advances to the target epoch immediately,
 //! even if reconciliation is not complete. The simulator reconciles such a member like any other member.
 
-use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
 
 use super::Environment;
 use super::member::{ClassicMemberMetadata, Member, MemberMetadata, MemberState};
@@ -220,7 +220,7 @@ impl ConsumerGroup {
 
 fn metadata_of(request: &JoinGroupRequest, subscription: &Subscription) -> MemberMetadata {
     let mut topics = subscription.topics.clone();
-    topics.sort_unstable();
+    topics.stable_sort();
     topics.dedup();
     MemberMetadata {
         instance: request.instance.clone(),
@@ -241,7 +241,7 @@ fn owned_of(before: &Member, subscription: &Subscription, environment: Environme
     let partitions = subscription.owned.iter();
     let supported = partitions.filter_map(|owned| environment.topics.partition(&owned.topic, owned.partition));
     let mut owned: Vec<TopicPartition> = supported.collect();
-    owned.sort_unstable();
+    owned.stable_sort();
     let is_present = subscription.generation == before.current.epoch;
     let is_given = owned.iter().all(|partition| before.current.held().any(|held| held == *partition));
     if is_present || is_given { owned } else { Vec::new() }

@@ -8,6 +8,7 @@ use super::state::ConsumerGroup;
 use crate::coordinator::assignor::Assignor;
 use tribunal_model::event::{AssignmentFacts, GroupFact, MemberFacts, MemberId};
 use tribunal_model::ids::TopicPartition;
+use tribunal_model::sorted::StableSort;
 
 /// Builds the event for a member that has joined. If the member subscribes to a regular expression, the event lists that expression
 /// along with the topic names.
@@ -34,7 +35,7 @@ pub(super) fn assignment_decided(
 pub(super) fn reconciled(group: &ConsumerGroup, id: &MemberId, current: &CurrentAssignment) -> Option<GroupFact> {
     let in_order = |current: &CurrentAssignment| {
         let mut held: Vec<TopicPartition> = current.held().collect();
-        held.sort_unstable();
+        held.stable_sort();
         held
     };
     let owned = in_order(current);

@@ -31,6 +31,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{InstanceId, MemberId};
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
+use tribunal_model::sorted::StableSort;
 
 /// A [`Decision`] that contains a ConsumerGroupHeartbeat response.
 pub type HeartbeatDecision = Decision<ConsumerGroupHeartbeatResponse>;
@@ -77,7 +78,7 @@ impl ConsumerGroup {
         match &request.owned {
             Some(owned) => {
                 let mut owned = owned.clone();
-                owned.sort_unstable();
+                owned.stable_sort();
                 owned == current.assigned
             }
             None => self.reported(&request.member).is_none_or(|reported| reported == current.assigned),
@@ -96,7 +97,7 @@ impl ConsumerGroup {
     fn member_update(&self, request: &ConsumerGroupHeartbeatRequest) -> Result<MemberUpdate, ErrorCode> {
         let mut owned = request.owned.clone();
         if let Some(owned) = &mut owned {
-            owned.sort_unstable();
+            owned.stable_sort();
         }
         let (before, replaces) = match &request.instance {
             None => (self.dynamic_member(request, owned.as_deref())?, None),
@@ -211,7 +212,7 @@ fn updated_metadata(before: &Member, request: &ConsumerGroupHeartbeatRequest) ->
     }
     let topics = request.topics.as_ref().map(|topics| {
         let mut topics = topics.clone();
-        topics.sort_unstable();
+        topics.stable_sort();
         topics.dedup();
         topics
     });

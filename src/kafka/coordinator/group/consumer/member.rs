@@ -9,6 +9,7 @@ use std::sync::Arc;
 use tribunal_model::event::InstanceId;
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::Subscription;
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Duration;
 
 /// The member epoch that a member sends in a heartbeat to join the group.
@@ -148,7 +149,7 @@ impl CurrentAssignment {
     #[must_use]
     pub fn dated(mut self, before: &Self) -> Self {
         let mut since: Vec<_> = self.held().map(|held| (held, before.held_since(held).unwrap_or(self.epoch))).collect();
-        since.sort_unstable();
+        since.stable_sort();
         self.since = since;
         self
     }

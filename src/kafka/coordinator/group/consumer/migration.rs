@@ -23,6 +23,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupId, GroupKind};
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::ConsumerGroupHeartbeatRequest;
+use tribunal_model::sorted::StableSort;
 
 /// The reason that a group has only classic members left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,14 +124,14 @@ fn records_of(classic: &ClassicHandover) -> Vec<ConsumerRecord> {
 
 fn sorted(partitions: &[TopicPartition]) -> Vec<TopicPartition> {
     let mut partitions = partitions.to_vec();
-    partitions.sort_unstable();
+    partitions.stable_sort();
     partitions
 }
 
 fn metadata_of(member: &HandoverMember) -> MemberMetadata {
     let subscription = member.protocols.first().map(|(_, subscription)| subscription.clone()).unwrap_or_default();
     let mut topics = subscription.topics;
-    topics.sort_unstable();
+    topics.stable_sort();
     topics.dedup();
     MemberMetadata {
         instance: member.instance.clone(),

@@ -21,6 +21,7 @@ use std::sync::Arc;
 
 use super::member::{CurrentAssignment, Member, MemberState};
 use tribunal_model::ids::TopicPartition;
+use tribunal_model::sorted::StableSort;
 
 /// The inputs to a member's next reconciliation step.
 #[derive(Clone, Copy)]
@@ -73,7 +74,7 @@ fn next(current: &CurrentAssignment, goal: ReconcileInputs<'_>, is_held: impl Fn
         .filter(|partition| assigned.binary_search(partition).is_err())
         .partition(|partition| !is_held(*partition));
     assigned.extend(free);
-    assigned.sort_unstable();
+    assigned.stable_sort();
     let state = if unreleased.is_empty() { MemberState::Stable } else { MemberState::Unreleased };
     CurrentAssignment { epoch: goal.epoch, previous_epoch: current.epoch, state, assigned, ..CurrentAssignment::default() }
         .dated(current)

@@ -8,7 +8,7 @@
 //! partition.
 
 use std::sync::Arc;
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::sorted::{SortedMap, StableSort};
 
 use super::Environment;
 use super::member::{CurrentAssignment, Member, MemberMetadata};
@@ -154,7 +154,7 @@ impl ConsumerGroup {
     pub fn note_reported(&mut self, member: &MemberId, owned: &[TopicPartition]) {
         if self.members.contains_key(member) {
             let mut owned = owned.to_vec();
-            owned.sort_unstable();
+            owned.stable_sort();
             self.reported.insert(member.clone(), owned);
         }
     }
