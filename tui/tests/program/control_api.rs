@@ -19,14 +19,14 @@ use crate::process::{Piped, finish, next_line, program};
 use crate::serve::{Client, batch};
 
 /// A connection to a control port.
-struct Api(BufReader<TcpStream>);
+pub(super) struct Api(BufReader<TcpStream>);
 
 impl Api {
-    fn connect(address: &str) -> Self {
+    pub(super) fn connect(address: &str) -> Self {
         Self(BufReader::new(TcpStream::connect(address).expect("the control port listens")))
     }
 
-    fn send(&mut self, request: &Value) -> Value {
+    pub(super) fn send(&mut self, request: &Value) -> Value {
         self.0.get_mut().write_all(format!("{request}\n").as_bytes()).expect("the connection is open");
         serde_json::from_str(&next_line(&mut self.0)).expect("the response is JSON")
     }
