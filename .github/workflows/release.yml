@@ -33,18 +33,18 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # Use the oldest supported Ubuntu release, because the binary requires at least the glibc version that it was built against.
+        # The Ubuntu release does not matter, because .ci/dist links against glibc 2.28 and fails if the binary needs a newer one.
         os: [ubuntu-24.04, ubuntu-24.04-arm, macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
     steps:
-      # The text of the embedded scenarios is part of each trace, so Git must not convert their line endings on Windows.
-      - run: git config --global core.autocrlf false
       - uses: actions/checkout@v5
       - uses: actions/download-artifact@v4
         with:
           name: site
           path: web/dist
       - run: rustup update --no-self-update stable && rustup default stable
+      - name: Install llvm-profdata for profile-guided optimization
+        run: rustup component add llvm-tools
       - uses: actions/setup-python@v5
         with:
           python-version: "3.11"
