@@ -98,7 +98,7 @@ function drawPicture() {
   $("question").textContent = title;
   $("left-out").textContent = leftOut;
   $(PICTURE).dataset.futures = picture.futures.length;
-  const names = choice.story ? ["Original", rules[choice.rule - 1]] : ["Acknowledge after one replica (acks=1)", "Acknowledge after all replicas (acks=all)"];
+  const names = choice.story ? ["Original", rules[choice.rule - 1]] : ["Acknowledge after one replica (acks=1)", "Acknowledge after all in-sync replicas (acks=all)"];
   $("futures").replaceChildren();
   futures = picture.futures.map((future, index) => drawFuture(future, choice.both ? names[index] : ""));
   const all = futures.flatMap((future) => future.sentences.map((sentence) => ({ ...sentence, future })));
@@ -180,7 +180,7 @@ function drawChoices() {
   const last = choice.strikes.at(-1);
   $("undo").hidden = !last;
   if (last) $("undo").textContent = `Undo: ${last.ends.join("–")} ${last.ends.length === 1 ? "crashed" : "link cut"}`;
-  $("what-if").textContent = choice.story ? "What if you change a setting?" : "What if Kafka waits for all replicas?";
+  $("what-if").textContent = choice.story ? "What if you change a setting?" : "What if Kafka waits for all in-sync replicas?";
 }
 
 /** A piece for each sentence, and a word at each fault that has room for it. */
