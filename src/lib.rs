@@ -120,15 +120,10 @@
 //!
 //! # Compatibility
 //!
-//! **The stable API** consists of:
+//! **The stable API** is everything that this documentation and the documentation of `tribunal-serve` show. The file
+//! `tests/stable-api.txt` in the repository lists each stable item with its signature.
 //!
-//! * everything that is re-exported at the crate root, including its methods and fields;
-//! * the examples on this page;
-//! * the [`service`](mod@service) and [`testing`] modules, and `tribunal_serve::Served`;
-//! * the parts of [`trial`], [`scenario`], [`check`], [`trace`], [`event`], [`history`] and [`sim::host`] that run scenarios, evaluate
-//!   runs and read results.
-//!
-//! Code that uses the stable API keeps working in later releases. If an item moves, its old path remains available as a deprecated
+//! Code that uses the stable API keeps working in later releases. If an item moves, its old path remains available as a hidden
 //! alias. Later releases can add events, checks and fields, so use `_` and `..` in patterns. For the same reason, create
 //! structs with their constructors or with `Default` rather than by listing every field:
 //!
@@ -144,16 +139,15 @@
 //! assert_eq!(plan.count(), 25);
 //! ```
 //!
-//! **The internal API** consists of the state machines and the simulator: [`broker`], [`controller`], [`coordinator`], [`replica`],
-//! [`raft`], [`log`], [`client`], [`node`], [`context`], [`protocol`] and [`sim::world`]. These modules are public because the
-//! `tribunal` command, the exercises and the tests use them, and so that you can read their documentation. The internal modules
-//! mirror Apache Kafka, so they change when Kafka changes.
+//! **The internal API** is hidden from this documentation. It includes the state machines, such as `broker` and `controller`, and most
+//! of the simulator. These items are public because the `tribunal` command, the exercises and the tests use them. They mirror Apache
+//! Kafka, so they change when Kafka changes. To read about the state machines, run `cargo doc --open -p tribunal-kafka`.
 //!
 //! # Reading the source
 //!
-//! The library consists of four crates, and `tribunal` re-exports the other three. Start with `book/src/architecture.md`, which lists
+//! The library consists of several crates, which `tribunal` re-exports. Start with `book/src/architecture.md`, which lists
 //! the layers of the modules and follows one record through the code. Each piece of state is modified by only one
-//! part of the code. For example, a leader's high watermark advances only in `fn advance_high_watermark` in [`replica::leader`]. To
+//! part of the code. For example, a leader's high watermark advances only in `fn advance_high_watermark` in `replica::leader`. To
 //! list the role transitions, run `grep -rn "fn become_" src`. To list the deliberate differences from Kafka, run
 //! `grep -rn "Kafka differs:" src`.
 
@@ -166,6 +160,7 @@ pub mod testing;
 pub mod book {
     #[doc(inline)]
     pub use tribunal_book::*;
+    #[doc(hidden)]
     pub use tribunal_core::KAFKA_SOURCES as SOURCES;
     pub use tribunal_core::scenario::BOOK_FILES as FILES;
 }

@@ -26,8 +26,6 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 60
     steps:
-      # The text of the embedded scenarios is part of each trace, so Git must not convert their line endings on Windows.
-      - run: git config --global core.autocrlf false
       - uses: actions/checkout@v5
       # A newer compiler may have new lints, so the workflow uses the version that Cargo.toml requires.
       - name: Install Rust

@@ -26,6 +26,7 @@ use crate::security::refusals::Refusals;
 #[derive(Debug, Default)]
 pub struct Seen {
     pub applications: Applications,
+    #[doc(hidden)]
     pub refusals: Refusals,
     /// Whether the trace reached its size limit before the run ended.
     pub is_cut_short: bool,

@@ -29,15 +29,18 @@ pub mod application;
 mod call;
 mod caller;
 mod cluster;
+#[doc(hidden)]
 pub mod compat;
 mod connection;
 pub mod control;
 mod definitions;
 mod endpoints;
 mod error;
+#[doc(hidden)]
 pub mod host;
 #[doc(hidden)]
 pub mod json;
+#[doc(hidden)]
 pub mod limits;
 mod line;
 mod open;
@@ -47,6 +50,7 @@ mod recording;
 mod rights;
 #[doc(hidden)]
 pub mod runner;
+#[doc(hidden)]
 pub mod security;
 mod served;
 mod sessions;

@@ -20,6 +20,7 @@ pub struct Opened {
 
 /// The brokers' listen address and advertised addresses.
 #[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
 pub struct Listen<'a> {
     pub host: &'a str,
     /// The first broker's port. The other brokers use consecutive ports. A value of 0 gives each broker an arbitrary free port.
@@ -40,12 +41,14 @@ impl<'a> Listen<'a> {
 ///
 /// Returns an error if the address does not belong to this machine or a port is in use.
 pub fn open(live: &mut Live, host: &str, port: u16, gate: impl FnOnce(Host) -> Box<dyn Gate>) -> Result<Opened, AddressError> {
+    #[doc(hidden)]
     open_at(live, Listen::new(host, port), gate)
 }
 
 /// Opens the ports of a session's brokers. The `gate` closure can wrap the [`Host`] in order to observe client traffic.
 ///
 /// Returns an error if the address does not belong to this machine, a port is in use, or too few addresses are advertised.
+#[doc(hidden)]
 pub fn open_at(live: &mut Live, listen: Listen<'_>, gate: impl FnOnce(Host) -> Box<dyn Gate>) -> Result<Opened, AddressError> {
     let (host, opened) = bind(live, listen)?;
     live.open(gate(host));
@@ -65,6 +68,7 @@ pub enum OpenError {
 ///
 /// In addition to the errors from [`open_at`], returns an error if the clients' credential files cannot be written or the required
 /// users do not exist in the cluster.
+#[doc(hidden)]
 pub fn open_protected(
     live: &mut Live,
     listen: Listen<'_>,

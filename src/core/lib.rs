@@ -6,6 +6,7 @@
 mod compat;
 #[doc(hidden)]
 pub mod escape;
+#[doc(hidden)]
 pub mod guide;
 pub mod history;
 pub mod live;
@@ -23,10 +24,12 @@ pub mod sim {
 pub use tribunal_checks::{check, marks};
 #[doc(hidden)]
 pub use tribunal_kafka::SOURCES as KAFKA_SOURCES;
-#[doc(inline)]
+#[doc(hidden)]
 pub use tribunal_kafka::{broker, client, controller, coordinator, log, node, raft, replica};
 #[doc(inline)]
-pub use tribunal_model::{choice, config, context, error, event, files, ids, pattern, protocol, record, security, time};
+pub use tribunal_model::{choice, config, error, event, files, ids, security, time};
+#[doc(hidden)]
+pub use tribunal_model::{context, pattern, protocol, record};
 #[doc(inline)]
 pub use tribunal_scenario as scenario;
 #[doc(hidden)]

@@ -224,6 +224,7 @@ impl Counter {
 
 /// The random state of one run: the seed, the occurrence counters and the pinned choices.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct Choices {
     key: [u8; 32],
     luck: Luck,

@@ -123,6 +123,7 @@ impl Trail {
 /// A state machine's deadlines on its monotonic clock. Each key has at most one deadline, and deadlines are ordered by time and
 /// then by key.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct Timers<K> {
     by_key: SortedMap<K, (Instant, Trail)>,
     by_time: SortedSet<(Instant, K)>,

@@ -9,6 +9,7 @@ use tribunal_model::event::RunFacts;
 include!(concat!(env!("OUT_DIR"), "/scenarios.rs"));
 
 /// Returns the name and the text of each built-in scenario, excluding `scenarios/museum` and `scenarios/found`.
+#[doc(hidden)]
 pub fn stories() -> impl Iterator<Item = (&'static str, &'static str)> {
     [LESSONS, USE_CASES, CHAOS].into_iter().flatten().copied()
 }

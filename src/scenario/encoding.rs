@@ -54,6 +54,7 @@ pub fn read_text(input: impl Read, bytes_max: u64) -> io::Result<String> {
 
 /// Decodes a file that starts with a UTF-16 byte order mark. Returns `None` for any other file.
 #[must_use]
+#[doc(hidden)]
 pub fn utf16(bytes: &[u8]) -> Option<String> {
     io::read_to_string(decode(bytes).ok().filter(Decoded::is_utf16)?).ok()
 }

@@ -85,6 +85,7 @@ pub use reader::pair::ScenarioFile;
 pub use reader::read::{BYTES_MAX, DURATION_MAX};
 pub use reader::security::is_user_name;
 pub use reader::swarm::LeftOut;
+pub use tribunal_model::protocol::NewTopic;
 pub use value::{Document, Literal};
 
 /// The former name of [`ClientAction`].

@@ -32,6 +32,7 @@
 //! | `trial` | runs seeds, reports failures and writes traces |
 
 mod calls;
+#[doc(hidden)]
 pub mod client;
 mod clock;
 mod closures;

@@ -28,7 +28,9 @@
 #[doc(hidden)]
 pub mod assertion;
 mod chaos;
+#[doc(hidden)]
 pub mod clock;
+#[doc(hidden)]
 pub mod disk;
 mod distances;
 pub mod effect;
@@ -36,8 +38,10 @@ mod env;
 mod event_log;
 mod faults;
 pub mod host;
+#[doc(hidden)]
 pub mod inputs;
 mod lifecycle;
+#[doc(hidden)]
 pub mod outside;
 mod process;
 mod queue;
@@ -47,4 +51,5 @@ mod script;
 mod setup;
 mod startup;
 mod transport;
+#[doc(hidden)]
 pub mod world;

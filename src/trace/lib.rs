@@ -16,20 +16,28 @@
 
 pub mod cause;
 pub mod course;
+#[doc(hidden)]
 pub mod dashboard;
 pub mod diff;
+#[doc(hidden)]
 pub mod file;
 pub mod find;
+#[doc(hidden)]
 pub mod fold;
 #[doc(hidden)]
 pub mod groups;
+#[doc(hidden)]
 pub mod metrics;
 pub mod narration;
+#[doc(hidden)]
 pub mod recorder;
 mod refusals;
+#[doc(hidden)]
 pub mod sealed;
+#[doc(hidden)]
 pub mod stream;
 #[allow(clippy::module_inception, reason = "the module is named after the `Trace` type that it defines")]
+#[doc(hidden)]
 pub mod trace;
 mod trouble;
 pub mod view;

@@ -46,6 +46,7 @@ impl TopicOptions {
 }
 
 /// Creates a topic, and waits until every running broker knows it. Returns an error if the topic is invalid or already exists.
+#[doc(hidden)]
 pub fn create_topic(live: &mut Live, topic: &TopicOptions) -> Result<(), ControlError> {
     let name = &topic.name;
     let rejected = |why: &str| ControlErrorKind::Rejected.error(format!("cannot create the topic `{name}`: {why}"));

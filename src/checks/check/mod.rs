@@ -31,11 +31,13 @@ mod checks;
 mod clients;
 mod converges;
 mod counting;
+#[doc(hidden)]
 pub mod counts;
 mod custom;
 mod durability;
 mod finding;
 mod group;
+#[doc(hidden)]
 pub mod group_failure;
 mod kafka_fault;
 mod list;

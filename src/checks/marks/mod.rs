@@ -27,6 +27,7 @@ pub struct Mark {
 
 /// Tracks the coverage points that a run has reached so far.
 #[derive(Clone, Debug, Default)]
+#[doc(hidden)]
 pub struct Marks {
     reached: Reached,
     before: Before,

@@ -17,6 +17,7 @@ use tribunal_model::ids::{Incarnation, LeaderEpoch, Offset, ProcessId, TopicPart
 macro_rules! marks {
     (|$event:ident, $before:ident| $($group:ident: $kind:ident { $($name:literal $(as $label:literal)? $text:literal $pattern:pat $(if $guard:expr)?,)* })*) => {
         /// All coverage points, grouped by event category.
+        #[doc(hidden)]
         pub const MARKS: &[Mark] = &[$($(Mark { label: [$($label,)? $name][0], name: $name, text: $text }),*),*];
 
         /// The set of reached coverage points, with one bit for each point.

@@ -5,6 +5,7 @@ use crate::scenario::{Document, Literal, ScenarioError};
 
 /// A record to send.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct RecordText {
     pub key: Option<String>,
     /// The record value, or `None` for a tombstone.
@@ -17,6 +18,7 @@ pub struct RecordText {
 
 /// The settings of a consumer to start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct ReaderText {
     /// The consumer group to join when subscribing to the topic, or `None` to assign partitions manually.
     pub group: Option<String>,
@@ -35,6 +37,7 @@ pub struct ReaderText {
 /// The settings of a share consumer to start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub struct ShareConsumerText {
     pub group: String,
     pub topic: String,

@@ -15,6 +15,7 @@ mod members;
 mod named_clients;
 mod observed;
 pub mod outside;
+#[doc(hidden)]
 pub mod replay;
 mod script;
 mod sent;
@@ -96,6 +97,7 @@ impl fmt::Debug for Live {
 
 /// The result of an admin command.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct Answer {
     /// The error, if any. A command that received no response reports REQUEST_TIMED_OUT.
     pub code: Option<ErrorCode>,
@@ -245,6 +247,7 @@ impl Live {
     }
 
     /// Returns the processes that have halted with a fatal error since the last call.
+    #[doc(hidden)]
     pub fn take_halts(&mut self) -> Vec<Halt> {
         std::mem::take(&mut self.observed.halts)
     }
@@ -274,6 +277,7 @@ impl Live {
 
     /// Returns a server's disk, even if the server is down.
     #[must_use]
+    #[doc(hidden)]
     pub fn disk(&self, server: ProcessId) -> &SimDisk {
         self.world.disk(server)
     }
@@ -286,6 +290,7 @@ impl Live {
 
     /// Looks up a record that a broker has sent to the most recently started consumer or to a background consumer.
     #[must_use]
+    #[doc(hidden)]
     pub fn fetched(&self, partition: TopicPartition, offset: Offset) -> Option<&Record> {
         self.fetched.get(&(partition, offset)).or_else(|| self.members.fetched(partition, offset))
     }
@@ -309,6 +314,7 @@ impl Live {
     }
 
     /// Runs an admin command in the syntax of `[[admin]]` and waits for the response. An invalid command fails and has no effect.
+    #[doc(hidden)]
     pub fn order(&mut self, command: &str) -> Result<Answer, ScenarioError> {
         self.responses.clear();
         self.execute(vec![ScriptEntry::Admin(command.to_owned())])?;
@@ -328,6 +334,7 @@ impl Live {
     }
 
     /// Starts a consumer and returns its name and process id. Returns the same errors as [`Live::order`].
+    #[doc(hidden)]
     pub fn start_reader(&mut self, reader: &ReaderText) -> Result<(String, ProcessId), ScenarioError> {
         let (id, number) = self.script.next_client('c');
         let keys = reader.keys()?;
@@ -342,11 +349,13 @@ impl Live {
     /// [`Live::take_news`] reports the consumer's activity.
     ///
     /// Returns an error if the name is taken, in addition to the errors of [`Live::order`].
+    #[doc(hidden)]
     pub fn start_member(&mut self, name: Option<&str>, reader: &ReaderText) -> Result<(String, ProcessId), ScenarioError> {
         self.start_background(name, reader.keys()?)
     }
 
     /// Like [`Live::start_member`], but starts a member of a share group.
+    #[doc(hidden)]
     pub fn start_share_member(
         &mut self,
         name: Option<&str>,

@@ -9,6 +9,7 @@ use crate::time::Instant;
 
 /// A process that halted because of a fatal error.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Halt {
     pub at: Instant,
     pub process: ProcessId,

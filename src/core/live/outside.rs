@@ -37,6 +37,7 @@ pub trait Gate {
 
 /// The result of [`Gate::exchange`], which determines how the session proceeds.
 #[derive(Clone, Debug, Default)]
+#[doc(hidden)]
 pub struct Pace {
     /// The time up to which the simulation may advance.
     pub until: Instant,
@@ -57,6 +58,7 @@ const TURNS_AT_ONCE: u32 = 32;
 impl Live {
     /// Returns the current state of the simulator.
     #[must_use]
+    #[doc(hidden)]
     pub fn world(&self) -> &World {
         &self.world
     }

@@ -8,6 +8,7 @@ use crate::ids::{Offset, ProcessId, SendId, TopicPartition};
 use crate::scenario::{Document, ScenarioError};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Sent {
     /// The record was acknowledged. With acks=0, the offset is unknown.
     Acknowledged(TopicPartition, Option<Offset>),
@@ -19,6 +20,7 @@ pub enum Sent {
 
 /// The result of a transaction call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Transacted {
     Done,
     Failed(ErrorCode),
@@ -29,12 +31,14 @@ pub enum Transacted {
 impl Live {
     /// Sends a record to a topic and waits for the result. A producer is started for each topic when the first record is sent to
     /// that topic. Returns the same errors as [`Live::order`].
+    #[doc(hidden)]
     pub fn send(&mut self, topic: &str, record: &RecordText) -> Result<Sent, ScenarioError> {
         self.send_with(topic, &[], record)
     }
 
     /// Like [`Live::send`], but with a producer configuration. Each distinct configuration uses a separate producer. Returns the
     /// same errors as [`Live::order`].
+    #[doc(hidden)]
     pub fn send_with(&mut self, topic: &str, config: &[(String, String)], record: &RecordText) -> Result<Sent, ScenarioError> {
         let process = self.call_producer(topic, config, |id| ScriptEntry::Call { id, call: record.keys() })?;
         let (mut mine, mut sent) = (None, None);
@@ -57,6 +61,7 @@ impl Live {
     /// # Panics
     ///
     /// Panics if the call takes an argument (`send` or `sendOffsetsToTransaction`).
+    #[doc(hidden)]
     pub fn transact(
         &mut self,
         topic: &str,

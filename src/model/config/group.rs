@@ -6,6 +6,7 @@ use crate::time::Duration;
 
 /// The effective timing settings of a group: the broker's defaults with the group's overrides applied.
 #[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
 pub struct GroupTimings {
     pub session_timeout: Duration,
     pub heartbeat_interval: Duration,

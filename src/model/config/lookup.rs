@@ -55,6 +55,7 @@ macro_rules! synonyms {
     ($($server:literal => $topic:literal $(x $factor:literal)?),* $(,)?) => {
         /// The server keys that set topic defaults. If several keys map to the same topic key, later entries take precedence
         /// (`log.roll.ms` overrides `log.roll.hours`). Source: Kafka's `ServerTopicConfigSynonyms`.
+        #[doc(hidden)]
         pub const SYNONYMS: &[Synonym] = &[$(Synonym { server: $server, topic: $topic, factor: 1 $(* $factor)? }),*];
     };
 }

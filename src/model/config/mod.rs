@@ -9,6 +9,7 @@ mod broker;
 mod consumer;
 mod declare;
 mod group;
+#[doc(hidden)]
 pub mod known;
 mod lookup;
 mod nearest;

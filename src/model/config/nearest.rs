@@ -3,6 +3,7 @@
 /// Returns the word with the smallest edit distance to `wrong`, or `None` if no word is close enough. An edit inserts, deletes or
 /// replaces a character, or swaps two adjacent characters.
 #[must_use]
+#[doc(hidden)]
 pub fn nearest<'a>(wrong: &str, words: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let limit = wrong.chars().count() / 3 + 1;
     let near = words.into_iter().map(|word| (distance(wrong, word), word)).min_by_key(|(edits, _)| *edits);

@@ -271,6 +271,7 @@ impl Value for AutoOffsetReset {
 
 /// Parses an ISO 8601 duration in days, hours, minutes and seconds, such as `P1DT2H3M4.5S`, with millisecond precision.
 #[must_use]
+#[doc(hidden)]
 pub fn iso_duration(text: &str) -> Option<Duration> {
     let mut rest = text.strip_prefix('P').filter(|rest| !rest.is_empty())?;
     let (mut in_time, mut total) = (false, 0_u64);

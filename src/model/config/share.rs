@@ -19,6 +19,7 @@ const NUMBERS: [(&str, i32); 6] = [
 /// The effective settings of a share group: the broker's defaults with the group's overrides applied.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub struct ShareGroupConfig {
     pub session_timeout: Duration,
     pub heartbeat_interval: Duration,

@@ -6,6 +6,7 @@ use crate::event::Acks;
 use crate::time::Duration;
 
 /// A configuration value that can be converted to and from Kafka's text representation.
+#[doc(hidden)]
 pub trait Value: Sized {
     /// Parses a value. On failure, the error describes the valid values.
     fn parse(text: &str) -> Result<Self, String>;

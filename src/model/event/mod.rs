@@ -5,6 +5,7 @@
 //!
 //! Invariant: an [`Event`] occupies at most 96 bytes. Larger fields are stored in an `Arc`.
 
+#[doc(hidden)]
 pub mod canonical;
 mod client;
 mod controller;
@@ -12,8 +13,10 @@ mod facts;
 mod fault;
 mod group;
 mod group_key;
+#[doc(hidden)]
 pub mod keys;
 mod log;
+#[doc(hidden)]
 pub mod names;
 mod network;
 mod raft;
@@ -30,7 +33,7 @@ use crate::time::{Instant, Trail};
 use canonical::Field;
 use text::TextContext;
 
-pub use crate::protocol::ApiKey;
+pub use crate::protocol::{AcquiredRecords, ApiKey, NamedPartition, RecordState, StateBatch};
 pub use client::{
     Acks, ClientFact, CommitFacts, PollFacts, PositionReason, ProducerState, ReadRecord, SentRecord, TransactionCall,
 };

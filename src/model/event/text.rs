@@ -197,6 +197,7 @@ pub(super) fn optional<T>(value: Option<T>, words: impl FnOnce(T) -> String) -> 
 
 /// Formats a count with its noun: `1 partition`, `2 partitions`, `3 retries`. The last word of `noun` must have a regular plural.
 #[must_use]
+#[doc(hidden)]
 pub fn counted(count: impl Display, noun: &str) -> String {
     let count = count.to_string();
     if count == "1" { format!("1 {noun}") } else { format!("{count} {}", plural(noun)) }
@@ -204,6 +205,7 @@ pub fn counted(count: impl Display, noun: &str) -> String {
 
 /// Returns the regular English plural of a noun.
 #[must_use]
+#[doc(hidden)]
 pub fn plural(noun: &str) -> String {
     match noun.strip_suffix('y') {
         Some(stem) if !stem.ends_with(['a', 'e', 'o', 'u']) => format!("{stem}ies"),

@@ -8,8 +8,10 @@ use crate::error::ErrorCode;
 
 /// The ACL wildcard. As a literal resource name, the wildcard matches all resources of a type. In the host field, the wildcard
 /// matches all hosts.
+#[doc(hidden)]
 pub const WILDCARD: &str = "*";
 /// The name of the single resource of type [`ResourceKind::Cluster`].
+#[doc(hidden)]
 pub const CLUSTER_NAME: &str = "kafka-cluster";
 
 macro_rules! numbered {
@@ -176,6 +178,7 @@ impl fmt::Display for Acl {
 
 /// The rule that a filter uses to match resource names (Kafka's `PatternType`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum NameMatch {
     /// Matches both literal and prefixed ACLs that have exactly the given name.
     #[default]
@@ -188,6 +191,7 @@ pub enum NameMatch {
 
 /// A filter that selects ACLs. A field that is `None` matches any value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct AclFilter {
     pub kind: Option<ResourceKind>,
     pub name: Option<String>,

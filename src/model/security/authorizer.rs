@@ -13,6 +13,7 @@ use crate::config::BrokerConfig;
 use crate::sorted::SortedSet;
 
 /// The ACLs of a cluster.
+#[doc(hidden)]
 pub type Acls = SortedSet<Acl>;
 
 /// The authorization mode that a server's configuration assigns to a client.
@@ -49,6 +50,7 @@ impl BrokerConfig {
 
 /// The permissions of one client.
 #[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
 pub struct Rights<'a> {
     pub client: &'a Identity,
     pub access: Access,

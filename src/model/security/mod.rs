@@ -24,10 +24,12 @@ pub struct Identity {
 }
 
 /// The user name of an unauthenticated client.
+#[doc(hidden)]
 pub const ANONYMOUS: &str = "ANONYMOUS";
 
 /// Returns the principal for a user name, in the format that ACLs use.
 #[must_use]
+#[doc(hidden)]
 pub fn principal_of(user: &str) -> String {
     format!("User:{user}")
 }
@@ -47,6 +49,7 @@ impl Identity {
 
 /// A number that identifies a password. Two secrets represent the same password if their numbers are equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(hidden)]
 pub struct Secret(pub u32);
 
 impl Secret {
@@ -71,6 +74,7 @@ impl ScramMechanism {
 
 /// The SCRAM credential that the cluster stores for a password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Credential {
     pub secret: Secret,
     pub iterations: u32,
@@ -86,6 +90,7 @@ impl Credential {
 
 /// The method that a client uses to authenticate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Login {
     Anonymous,
     /// The client has already been authenticated by its certificate during the TLS handshake.
@@ -112,6 +117,7 @@ impl Login {
 
 /// The client whose request a server is handling.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Peer {
     pub identity: Arc<Identity>,
     /// The client's credentials, which accompany the first request on a connection and the first request after the session expires

@@ -149,6 +149,7 @@ fn names(root: &ReadTable<'_>, list: &str, key: &str) -> Vec<String> {
 
 /// Returns the current name of a setting. For example, `user.shop.may` is the former name of `user.shop.acls`.
 #[must_use]
+#[doc(hidden)]
 pub fn current_setting_name(setting: &str) -> String {
     let user_key = setting.rsplit_once('.').filter(|_| setting.starts_with("user."));
     let renamed = user_key.and_then(|(user, key)| Some((user, USER.keys.iter().find(|spec| spec.is_named(key))?.name)));

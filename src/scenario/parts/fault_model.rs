@@ -134,6 +134,7 @@ pub enum FaultAction {
         file: FileSpec,
     },
     /// Sends a command to the admin client.
+    #[doc(hidden)]
     Order(Command),
     /// Drops all messages between two sets of processes.
     Cut {

@@ -119,7 +119,9 @@ pub struct Vary {
 /// The Kafka functions that an experiment, such as a `tribunal learn` exercise, can replace with custom implementations.
 #[derive(Clone, Copy, Debug)]
 pub struct Functions {
+    #[doc(hidden)]
     pub replicas: Rules,
+    #[doc(hidden)]
     pub assign: Assign,
 }
 
@@ -210,11 +212,14 @@ pub struct DiskSpec {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProducerSpec {
+    #[doc(hidden)]
     pub setup: ProducerSetup,
     pub start: Instant,
     /// The individual records to send, with their scheduled times.
+    #[doc(hidden)]
     pub sends: Vec<(Instant, NewRecord)>,
     /// The calls to the transaction API, with their scheduled times.
+    #[doc(hidden)]
     pub calls: Vec<(Instant, TransactionCall, Option<Box<ConsumedOffsets>>)>,
     pub load: Option<Load>,
 }
@@ -222,6 +227,7 @@ pub struct ProducerSpec {
 impl ProducerSpec {
     /// Returns the commands of the producer's application in chronological order.
     #[must_use]
+    #[doc(hidden)]
     pub fn commands(&self) -> Vec<(Instant, Command)> {
         // Commands with the same time are ordered so that a transaction begins, sends its records and then ends.
         let rank = |call| if matches!(call, TransactionCall::Init | TransactionCall::Begin) { 0 } else { 2 };
@@ -259,9 +265,11 @@ pub struct Load {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ConsumerSpec {
+    #[doc(hidden)]
     pub setup: ConsumerSetup,
     pub start: Instant,
     /// The calls that the application makes, with their scheduled times.
+    #[doc(hidden)]
     pub commands: Vec<(Instant, Command)>,
     /// The ID of the `[[consumers]]` table, if the table uses `count` to define several consumers.
     pub crew: Option<String>,
@@ -271,6 +279,7 @@ pub struct ConsumerSpec {
 /// A custom program that a test runs in the simulation.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ServiceSpec {
+    #[doc(hidden)]
     pub setup: ServiceSetup,
     pub start: Instant,
 }

@@ -18,6 +18,7 @@ pub(crate) const FORM: &str = "Injects a fault into the responses that brokers s
 
 /// The name and API key of each API that supports response faults. The list contains every API that external clients can call
 /// except ApiVersions, which clients need in order to connect.
+#[doc(hidden)]
 pub const ANSWERED_APIS: [(&str, u8); 52] = [
     ("Produce", 0),
     ("Fetch", 1),
@@ -87,6 +88,7 @@ const NEVER_REFUSED: [&str; 8] = [
 ];
 
 /// The APIs whose requests contain partitions (see [`Request::names_partition`](tribunal_model::protocol::Request::names_partition)).
+#[doc(hidden)]
 pub const WITH_TOPICS: [&str; 8] = [
     "Produce",
     "Fetch",
@@ -99,6 +101,7 @@ pub const WITH_TOPICS: [&str; 8] = [
 ];
 
 /// The APIs whose requests contain a group ID (see [`Request::group`](tribunal_model::protocol::Request::group)).
+#[doc(hidden)]
 pub const WITH_GROUP: [&str; 9] = [
     "JoinGroup",
     "SyncGroup",

@@ -17,6 +17,7 @@ use tribunal_model::ids::ProcessId;
 
 /// Returns whether `name` is reserved and cannot be used for a client.
 #[must_use]
+#[doc(hidden)]
 pub fn is_reserved(name: &str) -> bool {
     RESERVED.contains(&name)
 }

@@ -13,6 +13,7 @@ use crate::reader::counts::counts;
 use tribunal_checks::check::CLAIMS;
 
 /// The names of the checks that an expectation can list.
+#[doc(hidden)]
 pub const CHECKS: &[&str] = &check_names();
 
 #[expect(clippy::indexing_slicing, reason = "this is evaluated at compile time, where an out-of-bounds index is a compile error")]

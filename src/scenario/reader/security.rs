@@ -90,6 +90,7 @@ fn refuse_key(settings: &[Given<'_>], key: &str) -> Read<()> {
 /// Returns whether `name` is a valid user name. The allowed characters are restricted because `tribunal serve` uses user names as
 /// file names.
 #[must_use]
+#[doc(hidden)]
 pub fn is_user_name(name: &str) -> bool {
     let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-' | '.');
     name.starts_with(|letter: char| letter.is_ascii_alphabetic()) && name.chars().all(is_legal) && name.len() <= NAME_MAX

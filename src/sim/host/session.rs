@@ -57,11 +57,13 @@ impl Session {
     }
 
     #[must_use]
+    #[doc(hidden)]
     pub fn world(&self) -> &World {
         &self.world
     }
 
     /// Returns a mutable reference to the simulation, for example to inject a fault.
+    #[doc(hidden)]
     pub fn world_mut(&mut self) -> &mut World {
         &mut self.world
     }

@@ -15,10 +15,14 @@
 //!
 //! All plurals come from [`counted`].
 
+#[doc(hidden)]
 pub mod caption;
+#[doc(hidden)]
 pub mod label;
+#[doc(hidden)]
 pub mod life;
 pub mod line;
+#[doc(hidden)]
 pub mod story;
 pub mod timeline;
 
@@ -26,6 +30,7 @@ pub use tribunal_model::event::{counted, plural};
 
 /// Joins names as in a sentence: `b1`, `b1 and b2`, `b1, b2 and b3`.
 #[must_use]
+#[doc(hidden)]
 pub fn listed<T: AsRef<str>>(names: &[T]) -> String {
     match names.iter().map(AsRef::as_ref).collect::<Vec<_>>().as_slice() {
         [] => String::new(),

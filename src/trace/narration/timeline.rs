@@ -27,6 +27,7 @@ const ERRORS_MAX: usize = 3;
 /// One line of a timeline.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub struct TimelineLine {
     pub at: Instant,
     /// The subject of the sentence: a process, `network` or `fault`. For a summary line, this field is empty.
@@ -49,6 +50,7 @@ pub struct FollowedRecord {
 
 /// Returns the timeline of a whole run. The steps in `violations` are always shown.
 #[must_use]
+#[doc(hidden)]
 pub fn of_run(events: &[Event], names: &Names, violations: &[Step]) -> Vec<TimelineLine> {
     let opening = fold::opening(events).unwrap_or_default();
     let is_user_partition = |partition: &TopicPartition| !is_internal(&names.topic(partition.topic));
@@ -101,6 +103,7 @@ fn silent_causes(events: &[Event]) -> impl Iterator<Item = Step> {
 
 /// Returns the timeline of one lost record.
 #[must_use]
+#[doc(hidden)]
 pub fn of_record(events: &[Event], names: &Names, record: &FollowedRecord) -> Vec<TimelineLine> {
     let last = record.steps.last().copied().unwrap_or_default();
     let earlier = || events.iter().take_while(|event| event.step <= last);

@@ -6,6 +6,7 @@ use tribunal_model::config::{Release, Variants};
 ///
 /// A variant exists only in Tribunal, so the advice for a variant names the Kafka release that has the behavior.
 #[must_use]
+#[doc(hidden)]
 pub fn advice(settings: &[String]) -> String {
     advice_with("set", settings)
 }
@@ -37,6 +38,7 @@ pub(super) fn capitalized_advice(verb: &str, settings: &[String]) -> String {
 
 /// Removes every `--set` option for `key` from a command, so that the key can be set again without contradicting the command.
 #[must_use]
+#[doc(hidden)]
 pub fn without_setting(command: &str, key: &str) -> String {
     const OPTION: &str = " --set ";
     let mut parts = command.split(OPTION);

@@ -216,6 +216,7 @@ impl fmt::Display for Explanation {
 
 /// Returns the command that repeats a run.
 #[must_use]
+#[doc(hidden)]
 pub fn command(run: &RunFacts) -> String {
     let mut command = format!("tribunal run {} --seed {:#X}", run.scenario, run.seed).replace("0X", "0x");
     for (key, value) in &run.settings {
